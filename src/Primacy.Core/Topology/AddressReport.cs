@@ -46,14 +46,14 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// </summary>
     public int? Successes { get; init; }
 
-    /// <summary>The start of the last primary that it has led to; null if there was none. Not stored.</summary>
-    public DateTimeOffset? LastPrimaryStart { get; init; }
+    /// <summary>The last primary that it has led to; null if there was none. Not stored.</summary>
+    public ReachedServer? LastPrimary { get; init; }
 
     /// <summary>The logins that have reached that primary since it led to another one, up to 15. Not stored.</summary>
     public int LastPrimaryLogins { get; init; }
 
-    /// <summary>The start of the primary before that one; null if there was none. Not stored.</summary>
-    public DateTimeOffset? FormerPrimaryStart { get; init; }
+    /// <summary>The primary before that one; null if there was none. Not stored.</summary>
+    public ReachedServer? FormerPrimary { get; init; }
 
     /// <summary>
     /// True if it has lately gone back to a primary that it had left, as a load balancer does. A few logins in a row
@@ -70,7 +70,7 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
         {
             HasWorked = earlier.HasWorked,
             FailingSince = earlier.FailingSince,
-            LastPrimaryStart = earlier.Server is { IsInRecovery: false, IsFenced: false } last ? last.StartedAt : null,
+            LastPrimary = earlier.Server is { IsInRecovery: false, IsFenced: false } last ? last : null,
         };
 
     /// <summary>Adds the history of the address to the result of a login.</summary>
@@ -79,17 +79,17 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
         if (Server is not { IsInRecovery: false })
             return Failed(earlier, At!.Value);
         var successes = earlier.Successes + 1 < CalmSuccesses ? earlier.Successes + 1 : null;
-        var isSame = Server.StartedAt == earlier.LastPrimaryStart;
+        var isSame = Server.StartedAt == earlier.LastPrimary?.StartedAt;
         var logins = isSame ? Math.Min(earlier.LastPrimaryLogins + 1, CalmSuccesses) : 1;
         return this with
         {
             HasWorked = true,
-            LastPrimaryStart = Server.StartedAt,
+            LastPrimary = Server,
             LastPrimaryLogins = logins,
-            FormerPrimaryStart = isSame ? earlier.FormerPrimaryStart : earlier.LastPrimaryStart,
+            FormerPrimary = isSame ? earlier.FormerPrimary : earlier.LastPrimary,
             IsAlternating =
                 logins < CalmSuccesses
-                && (earlier.IsAlternating || (!isSame && Server.StartedAt == earlier.FormerPrimaryStart)),
+                && (earlier.IsAlternating || (!isSame && Server.StartedAt == earlier.FormerPrimary?.StartedAt)),
             Successes = successes,
             FailingSince = successes < SuccessesMin ? earlier.FailingSince : null,
             IsIntermittent = earlier.IsIntermittent && successes is not null,
@@ -103,9 +103,9 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
         this with
         {
             HasWorked = earlier.HasWorked,
-            LastPrimaryStart = earlier.LastPrimaryStart,
+            LastPrimary = earlier.LastPrimary,
             LastPrimaryLogins = earlier.LastPrimaryLogins,
-            FormerPrimaryStart = earlier.FormerPrimaryStart,
+            FormerPrimary = earlier.FormerPrimary,
             IsAlternating = earlier.IsAlternating,
             Successes = 0,
             FailingSince = earlier.FailingSince ?? at,

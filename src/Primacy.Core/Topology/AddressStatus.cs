@@ -17,9 +17,11 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
 
     /// <summary>The start of the writable server that its clients may be using; null if there is none.</summary>
     public DateTimeOffset? WritableStart =>
-        CutOffStart ?? (State is AddressState.Works or AddressState.Elsewhere ? Report.Server!.StartedAt : null);
+        CutOffServer?.StartedAt
+        ?? (State is AddressState.Works or AddressState.Elsewhere ? Report.Server!.StartedAt : null);
 
-    DateTimeOffset? CutOffStart { get; init; }
+    /// <summary>The last answer of <see cref="CutOffPrimary"/>.</summary>
+    ReachedServer? CutOffServer { get; init; }
 
     /// <summary>The address with its kind: "pgpool (pool1:9999)".</summary>
     public string Name =>
@@ -65,7 +67,7 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     public bool IsBroken => Report.HasWorked && State is (AddressState.ReadOnly or AddressState.Unreachable);
 
     /// <summary>True if it leads to a cut-off primary whose commits need standbys, and may wait.</summary>
-    public bool MayHang => this is { Member.State: null, CutOffPrimary: not null, Report.Server.IsSynchronous: true };
+    public bool MayHang => CutOffServer is { IsSynchronous: true };
 
     /// <summary>Returns the status of each address of a cluster.</summary>
     public static AddressStatus[] OfAll(ClusterView view) =>
@@ -83,7 +85,7 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
                 && view.UnreachablePrimaries.Contains(member)
                 && AcceptsWrites(server, member)
             )
-                return status with { CutOffPrimary = member, CutOffStart = server.StartedAt };
+                return status with { CutOffPrimary = member, CutOffServer = server };
         }
         return status;
     }
@@ -132,12 +134,10 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     {
         if (report.Server is null && (now - report.FailingSince)?.Duration() >= FailingMax)
             yield break;
-        if (report.Server is { } newest)
-            yield return newest;
-        else if (report.LastPrimaryStart is { } last)
-            yield return new(last, IsInRecovery: false);
-        if (report is { IsAlternating: true, FormerPrimaryStart: { } former })
-            yield return new(former, IsInRecovery: false);
+        if ((report.Server ?? report.LastPrimary) is { } last)
+            yield return last;
+        if (report is { IsAlternating: true, FormerPrimary: { } former })
+            yield return former;
     }
 
     static bool IsCurrent(AddressReport report, ClusterView view) =>

@@ -220,9 +220,9 @@ internal static partial class StoredMapper
     private static partial StoredAddressReport ToStored(AddressReport report);
 
     [MapperIgnoreTarget(nameof(AddressReport.Successes))]
-    [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryStart))]
+    [MapperIgnoreTarget(nameof(AddressReport.LastPrimary))]
     [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryLogins))]
-    [MapperIgnoreTarget(nameof(AddressReport.FormerPrimaryStart))]
+    [MapperIgnoreTarget(nameof(AddressReport.FormerPrimary))]
     [MapperIgnoreTarget(nameof(AddressReport.IsAlternating))]
     [MapperIgnoreTarget(nameof(AddressReport.HasTimedOut))]
     private static partial AddressReport ToAddress(StoredAddressReport stored);

@@ -88,7 +88,14 @@ internal static class IsolatedPrimarySuspected
         if (primary.State is { IsFenced: true } or { IsReadOnly: true } || reached is [])
             return null;
         if (proven is [])
-            return suspicion with { Causes = [new(CauseCode.AddressHasLeft, suspicion.Subjects)] };
+            return
+                working.All(one => one.Report.HasSettled())
+                && AddressStatus.OfAll(view).All(one => one.CutOffPrimary is null)
+                ? suspicion with
+                {
+                    Causes = [new(CauseCode.AddressHasLeft, suspicion.Subjects)],
+                }
+                : null;
         EquatableArray<InstanceId> used = [.. proven.Union(reached)];
         var ways = string.Join(
             ", and ",
