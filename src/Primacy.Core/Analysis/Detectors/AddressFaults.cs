@@ -73,12 +73,12 @@ internal static class AddressFaults
     {
         if (FindBroken(view) is not [var first, .. var others])
             return null;
-        if (others.Prepend(first).All(IsHangingPgpool) && FindSilentStandbys(view) is [_, ..] silent)
+        var link = ManagerDisagreements.Find(view).FirstOrDefault();
+        if (link is null && others.Prepend(first).All(IsHangingPgpool) && FindSilentStandbys(view) is [_, ..] silent)
             return DescribeWaitingPgpool(first, primary, silent);
         var finding =
             $"Clients cannot write through {first.Name}: it {first.Sentence}."
             + string.Concat(others.Select(one => $" Neither can they through {one.Name}: it {one.Sentence}."));
-        var link = ManagerDisagreements.Find(view).FirstOrDefault();
         var advice =
             link is not null ? link.Text
             : first.Report.Origin is AddressOrigin.Pgpool ? RouterUnavailable.Remedy
@@ -105,8 +105,8 @@ internal static class AddressFaults
         var names = HumanReadable.List(silent);
         var text =
             $"New sessions hang at {pgpool.Name}, which may be waiting for {names}: Primacy gets no response from "
-            + $"there either. {primary.Id} accepts writes, and open sessions may still work. Detach {names} with "
-            + "pcp_detach_node. Do not restart pgpool before that, because its start would hang, too.";
+            + $"there either. {primary.Id} accepts writes. If pgpool's own host is up, its open sessions may still work: "
+            + $"detach {names} with pcp_detach_node. Do not restart pgpool before that, because its start would hang, too.";
         return new(primary.Id, text, CauseCode.AddressFails) { FurtherCauses = [new(CauseCode.LoginsFail, silent)] };
     }
 
