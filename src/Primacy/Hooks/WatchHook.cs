@@ -40,15 +40,18 @@ internal sealed class WatchHook(string[] program, bool isRequested) : IOfferedHo
         {
             setup = await ReadSetupAsync(member, cancellation);
         }
-        catch (HookException obstacle) when (unit.Read() is { } installed)
+        catch (HookException obstacle) when (IsExpected(member))
         {
             // That must not keep the other hooks from being renewed.
-            return
-            [
-                HookChange.Notice($"The running guard keeps its settings, because {obstacle.Message}"),
-                .. await unit.PlanWriteAsync(installed, mustRestart: false, cancellation),
-                .. PlanMark(member),
-            ];
+            var notice = HookChange.Notice($"The running guard keeps its settings, because {obstacle.Message}");
+            return unit.Read() is { } installed
+                ?
+                [
+                    notice,
+                    .. await unit.PlanWriteAsync(installed, mustRestart: false, cancellation),
+                    .. PlanMark(member),
+                ]
+                : [notice];
         }
         if (setup.Need is not WatchNeed.Needed && !IsExpected(member))
             return [HookChange.Notice(Describe(member, setup.Need))];
