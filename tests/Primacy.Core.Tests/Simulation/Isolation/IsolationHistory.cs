@@ -135,9 +135,9 @@ sealed class IsolationHistory : ISimulationResult
             return;
         Require(
             Primary.AcknowledgedAt <= limit,
-            $"13: {Primary.Name} has acknowledged a commit {Primary.AcknowledgedAt - limit} ms too late"
+            $"14: {Primary.Name} has acknowledged a commit {Primary.AcknowledgedAt - limit} ms too late"
         );
-        Require(Primary.Restraint is Restraint.Fence or Restraint.OwnFence, $"13: {Primary.Name} is not fenced");
+        Require(Primary.Restraint is Restraint.Fence or Restraint.OwnFence, $"14: {Primary.Name} is not fenced");
         Require(Standbys[0] is { Fences: 0, Restraint: Restraint.None }, $"2: the new primary is restrained");
     }
 
@@ -171,7 +171,7 @@ sealed class IsolationHistory : ISimulationResult
         SetStandbys(isRunning: false, isDead: false);
         _cluster.Service.IsRunning = false;
         Scheduler.After(60_000, () => SetStandbys(isRunning: true, isDead: false));
-        Scheduler.After(61_000, () => Require(Fired == 0, $"14: a guard holds commits although no member is silent"));
+        Scheduler.After(61_000, () => Require(Fired == 0, $"15: a guard holds commits although no member is silent"));
         ExpectNoHarm(0);
     }
 
@@ -183,13 +183,13 @@ sealed class IsolationHistory : ISimulationResult
             LengthMilliseconds - 1000 - Now,
             () =>
             {
-                Require(Primary.Setting == _ownNames, $"14: synchronous_standby_names is left at '{Primary.Setting}'");
-                Require(Now - Primary.AcknowledgedAt <= _cluster.CommitMilliseconds, $"14: the client cannot commit");
-                Require(Primary.Fences == 0 || _cluster.ClientsBypass, $"14: the client has lost its session");
+                Require(Primary.Setting == _ownNames, $"15: synchronous_standby_names is left at '{Primary.Setting}'");
+                Require(Now - Primary.AcknowledgedAt <= _cluster.CommitMilliseconds, $"15: the client cannot commit");
+                Require(Primary.Fences == 0 || _cluster.ClientsBypass, $"15: the client has lost its session");
                 // The user's own synchronous replication makes commits wait for any standby that is missing.
                 Require(
                     Primary.LongestWait <= interruption + DelayMilliseconds || _ownNames is not (null or ""),
-                    $"14: a commit has waited for {Primary.LongestWait} ms"
+                    $"15: a commit has waited for {Primary.LongestWait} ms"
                 );
             }
         );
