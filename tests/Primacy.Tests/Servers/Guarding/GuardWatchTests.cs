@@ -90,12 +90,16 @@ public sealed class GuardWatchTests
 
     [Theory]
     [InlineData("application_name=''site a''", "site a")]
-    [InlineData("application_name=''''", "site b")]
+    [InlineData("", "site b")]
     public async Task Interruption_OfAStandbyWithASpaceInItsName_CostsNoError(string parameter, string name)
     {
         await using var guarded = await GuardedLab.StartAsync();
         var lab = guarded.Lab;
-        var conninfo = await lab.QueryScalarAsync<string>(2, "SHOW primary_conninfo", Cancellation);
+        var conninfo = await lab.QueryScalarAsync<string>(
+            2,
+            @"SELECT regexp_replace(current_setting('primary_conninfo'), 'application_name=\S+', '')",
+            Cancellation
+        );
         await guarded.Server.SqlAsync(
             2,
             $"ALTER SYSTEM SET primary_conninfo = '{conninfo!.Replace("'", "''", StringComparison.Ordinal)} {parameter}'",
