@@ -212,7 +212,7 @@ public sealed class CutOffPrimaryTests : IAsyncLifetime
         await _lab.DetachAsync(3, Cancellation);
         await SellAsync(_port);
         var written = await _lab.QueryScalarAsync<string>(1, "SELECT pg_current_wal_lsn()::text", Cancellation);
-        var isRecorded = $"SELECT count(*) > 0 FROM pg_stat_replication WHERE sent_lsn >= '{written}'";
+        var isRecorded = $"SELECT count(*) > 0 FROM pg_stat_replication WHERE write_lsn >= '{written}'";
         await LabPolling.UntilAsync(() => _lab.QueryScalarAsync<bool>(1, isRecorded, Cancellation));
         await _lab.PartitionAsync(1, Cancellation);
         await _service.PageShowsAsync("/api/v1/clusters/orders", "node-1 cannot be reached by Primacy, but");
