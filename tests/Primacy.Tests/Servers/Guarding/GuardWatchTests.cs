@@ -1,5 +1,6 @@
 using Npgsql;
 using Primacy.Lab;
+using Primacy.Postgres;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Merge;
@@ -214,7 +215,11 @@ public sealed class GuardWatchTests
         await guarded.StartClientAsync();
         await service.LogsAsync("both accept writes: since the fork");
         await guarded.StartGuardAsync();
-        await guarded.HoldsAsync($"SELECT now() > '{DateTimeOffset.UtcNow.AddSeconds(15):O}'");
+        // The service reports the successor once it has noticed the guard.
+        await guarded.HoldsAsync(
+            $"SELECT count(*) > 0 FROM pg_stat_activity WHERE query = $${SessionQueries.SuccessorNotice}$$"
+        );
+        await guarded.HoldsAsync($"SELECT now() > '{DateTimeOffset.UtcNow.AddSeconds(13):O}'");
 
         service.Freeze();
         await guarded.WaitsAsync(seconds: 3);

@@ -180,7 +180,9 @@ public sealed class CutOffPrimaryTests : IAsyncLifetime
             SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND query LIKE '%NO LOAD BALANCE%'
                 AND strpos(left(query, 64), '{SessionQueries.ServiceVoice}') > 0
             """;
-        await using var guard = new NpgsqlConnection($"{_lab.ConnectionString(1)};Port={OldPrimary};Pooling=false");
+        await using var guard = new NpgsqlConnection(
+            $"{_lab.ConnectionString(1, LabCluster.SuperuserRole)};Port={OldPrimary};Pooling=false"
+        );
         await guard.OpenAsync(Cancellation);
         await CutOffAsync();
         await WalEvidenceLab.RunAsync(guard, new HoldSettings(null).SetStatement("", ["node-2"]));
