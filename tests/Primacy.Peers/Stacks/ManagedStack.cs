@@ -266,7 +266,14 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     {
         foreach (var node in Nodes)
             Configure(node);
-        await hosts.RunAsync("db1", "initdb -D data -U postgres --no-sync --locale=C -E UTF8");
+        await CreateServerAsync("db1", libraries);
+        await CreateSchemaAsync();
+    }
+
+    /// <summary>Creates and starts an empty server on a configured node.</summary>
+    protected async Task CreateServerAsync(string node, string libraries)
+    {
+        await hosts.RunAsync(node, "initdb -D data -U postgres --no-sync --locale=C -E UTF8");
         var settings = new Dictionary<string, string>(Settings)
         {
             ["listen_addresses"] = "*",
@@ -276,15 +283,10 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
             settings["wal_keep_size"] = "1GB";
         if (options.IsSynchronous)
             settings["synchronous_standby_names"] = $"ANY 1 ({string.Join(", ", Nodes)})";
-        hosts.Write(
-            "db1",
-            "data/postgresql.conf",
-            string.Concat(settings.Select(one => $"{one.Key} = '{one.Value}'\n"))
-        );
-        hosts.Write("db1", "data/pg_hba.conf", string.Join('\n', AccessRules));
-        await StartServerAsync("db1");
-        await QueryAsync("db1", $"ALTER ROLE postgres PASSWORD '{PasswordOf("postgres")}'");
-        await CreateSchemaAsync();
+        hosts.Write(node, "data/postgresql.conf", string.Concat(settings.Select(one => $"{one.Key} = '{one.Value}'\n")));
+        hosts.Write(node, "data/pg_hba.conf", string.Join('\n', AccessRules));
+        await StartServerAsync(node);
+        await QueryAsync(node, $"ALTER ROLE postgres PASSWORD '{PasswordOf("postgres")}'");
     }
 
     /// <summary>Creates the application's role and table on db1.</summary>
@@ -302,8 +304,8 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
         );
     }
 
-    protected Task CreateRoleAsync(string role, string rights) =>
-        QueryAsync("db1", $"CREATE ROLE {role} LOGIN PASSWORD '{PasswordOf(role)}' {rights}");
+    protected Task CreateRoleAsync(string role, string rights, string node = "db1") =>
+        QueryAsync(node, $"CREATE ROLE {role} LOGIN PASSWORD '{PasswordOf(role)}' {rights}");
 
     public async Task<ServerState> StateAsync(string node)
     {

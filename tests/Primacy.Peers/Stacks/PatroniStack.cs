@@ -180,7 +180,7 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
 
     protected void WriteConfiguration(string node) => Hosts.Write(node, "patroni.yml", Configuration(node));
 
-    string Url(string node) => $"http://{Hosts.Address(node)}:{ApiPort}";
+    public string Url(string node) => $"http://{Hosts.Address(node)}:{ApiPort}";
 
     async Task<bool> PassesAsync(string node, string check)
     {

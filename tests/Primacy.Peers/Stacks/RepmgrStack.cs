@@ -31,8 +31,7 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
     public override async Task StartAsync()
     {
         await InitializeAsync("repmgr");
-        await CreateRoleAsync("repmgr", "SUPERUSER");
-        await QueryAsync("db1", "CREATE DATABASE repmgr OWNER repmgr");
+        await CreateLoginAsync("db1");
         await Hosts.RunAsync("db1", $"{Repmgr} primary register");
         foreach (var node in Nodes.Skip(1))
             await CloneAsync(node, "db1");
@@ -110,11 +109,19 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
 
     public override async Task CloneAsync(string node, string primary)
     {
-        var source = $"-h {Hosts.Address(primary)} -U repmgr -d repmgr";
+        var source = SourceOptions(primary);
         await Hosts.RunAsync(node, $"{Repmgr} {source} standby clone --fast-checkpoint --force");
         await StartServerAsync(node);
         await Hosts.RunAsync(node, $"{Repmgr} {source} standby register --force");
     }
+
+    async Task CreateLoginAsync(string node)
+    {
+        await CreateRoleAsync("repmgr", "SUPERUSER", node);
+        await QueryAsync(node, "CREATE DATABASE repmgr OWNER repmgr");
+    }
+
+    string SourceOptions(string primary) => $"-h {Hosts.Address(primary)} -U repmgr -d repmgr";
 
     async Task RestartDaemonAsync(string node)
     {
