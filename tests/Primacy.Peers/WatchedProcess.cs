@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using Primacy.Lab.Servers;
+using Primacy.Peers.Stacks;
 
 namespace Primacy.Peers;
 
@@ -51,6 +53,14 @@ internal sealed class WatchedProcess : IDisposable
             return;
         _isKilled = true;
         Process.Kill(entireProcessTree);
+    }
+
+    /// <summary>Ends the service on purpose with SIGTERM, and waits for its exit.</summary>
+    public Task TerminateAsync()
+    {
+        _isKilled = true;
+        _ = LibC.Kill(Process.Id, (int)HostSignal.Terminate);
+        return _exit.Task.WaitAsync(ExitTimeout, TimeProvider.System);
     }
 
     public void Dispose()

@@ -49,6 +49,9 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
 
     public IReadOnlyList<string> Nodes { get; set; } = [.. Enumerable.Range(1, options.Nodes).Select(n => $"db{n}")];
 
+    /// <summary>The hosts with a server that only votes, and is not among the nodes.</summary>
+    public virtual IReadOnlyList<string> Witnesses => [];
+
     /// <summary>False if the clients use HAProxy with Primacy's checks instead of the usual router.</summary>
     protected bool HasRouter { get; private set; }
 
@@ -283,7 +286,11 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
             settings["wal_keep_size"] = "1GB";
         if (options.IsSynchronous)
             settings["synchronous_standby_names"] = $"ANY 1 ({string.Join(", ", Nodes)})";
-        hosts.Write(node, "data/postgresql.conf", string.Concat(settings.Select(one => $"{one.Key} = '{one.Value}'\n")));
+        hosts.Write(
+            node,
+            "data/postgresql.conf",
+            string.Concat(settings.Select(one => $"{one.Key} = '{one.Value}'\n"))
+        );
         hosts.Write(node, "data/pg_hba.conf", string.Join('\n', AccessRules));
         await StartServerAsync(node);
         await QueryAsync(node, $"ALTER ROLE postgres PASSWORD '{PasswordOf("postgres")}'");

@@ -14,6 +14,11 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
 
     int RetrySeconds => Math.Min(Options.TimeoutSeconds, 9);
 
+    string[] Times =>
+        Options.HasDefaultManagerTimes
+            ? []
+            : [$"ttl: {1 + (2 * RetrySeconds)}", "loop_wait: 1", $"retry_timeout: {RetrySeconds}"];
+
     /// <summary>The settings that Patroni takes only from its dynamic configuration.</summary>
     Dictionary<string, string> SharedSettings =>
         Options.KeepsWal
@@ -217,10 +222,8 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
             etcd3: { host: "{{Hosts.Address(StackHosts.Etcd)}}:2379" }
             bootstrap:
               dcs:
-                ttl: {{1 + (2 * RetrySeconds)}}
-                loop_wait: 1
+                {{string.Join("\n    ", Times)}}
                 {{BootstrapSetting(node)}}
-                retry_timeout: {{RetrySeconds}}
                 synchronous_mode: {{(Options.IsSynchronous ? "true" : "false")}}
                 postgresql: { use_pg_rewind: true, parameters: {{JsonSerializer.Serialize(SharedSettings)}} }
               initdb: [{ encoding: UTF8 }, { locale: C }, no-sync]

@@ -62,8 +62,12 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         Hosts.Write(StackHosts.Monitor, "primacy.yaml", Configuration());
         var members = string.Join(',', stack.Nodes.Select(Hosts.Address));
         var login = $"host={members} user=postgres password={ManagedStack.PasswordOf("postgres")}";
+        var router = $"{Hosts.Address(StackHosts.Router)}:{ManagedStack.RouterPort}";
+        string[] choices = stack.Options.HasChoicesOfInit
+            ? ["--repair", "protect", "--sequences", "gap", "--address", router]
+            : [];
         // The checklist may have open points, so the exit code is ignored. Without the roles, the wait below fails.
-        await Run("init", login, "--apply", "--yes", "--dir", Home).WaitForExitAsync(Hosts.Cancellation);
+        await Run(["init", login, "--apply", "--yes", "--dir", Home, .. choices]).WaitForExitAsync(Hosts.Cancellation);
         await LaunchAsync();
         await Hosts.UntilAsync(() => HasSettledAsync("db1"), "Primacy reports db1 as the primary");
     }
@@ -105,6 +109,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         _services.ForEach(service => service.Kill(entireProcessTree: false));
         return Hosts.KillAsync(StackHosts.Monitor);
     }
+
+    /// <summary>Stops the service as systemd does, and waits for its end.</summary>
+    public Task StopAsync() => _services[^1].TerminateAsync();
 
     /// <summary>Declares all members but these, and reloads the configuration if that is a change.</summary>
     public Task RetireAsync(params string[] nodes)

@@ -5,6 +5,11 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
 {
     const string Repmgr = "repmgr -f ~/repmgr.conf";
     const int PcpPort = 9898;
+    const string ShortTimes = "monitor_interval_secs=1\nreconnect_attempts=2\nreconnect_interval=3";
+
+    public override IReadOnlyList<string> Witnesses => Options.HasWitness ? [$"db{Options.Nodes + 1}"] : [];
+
+    IEnumerable<string> DaemonHosts => Nodes.Concat(Witnesses);
 
     public override string ManagersSetting(string cluster) =>
         HasRouter
@@ -36,6 +41,13 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         foreach (var node in Nodes.Skip(1))
             await CloneAsync(node, "db1");
         await WaitForStandbysAsync("db1");
+        foreach (var witness in Witnesses)
+        {
+            Configure(witness);
+            await CreateServerAsync(witness, "repmgr");
+            await CreateLoginAsync(witness);
+        }
+        await RegisterWitnessesAsync("db1");
         await PrepareAsync("db1");
     }
 
@@ -43,7 +55,7 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
     public override async Task PrepareAsync(string primary)
     {
         await ResetRouterAsync(primary);
-        await Task.WhenAll(Nodes.Select(RestartDaemonAsync));
+        await Task.WhenAll(DaemonHosts.Select(RestartDaemonAsync));
     }
 
     /// <summary>
@@ -67,6 +79,19 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         await Task.WhenAll(Nodes.Select(KillManagerAsync));
         await base.RestartAsync(primary);
         await PrepareAsync(primary);
+    }
+
+    /// <summary>Takes the steps of <c>repmgr standby switchover</c>, which itself needs ssh.</summary>
+    public override async Task SwitchOverAsync(string primary, string candidate)
+    {
+        await Task.WhenAll(DaemonHosts.Select(KillManagerAsync));
+        await Hosts.RunAsync(primary, $"{Repmgr} node service --action=stop");
+        await Hosts.RunAsync(candidate, $"{Repmgr} standby promote");
+        await Hosts.RunAsync(primary, $"{Repmgr} {SourceOptions(candidate)} node rejoin");
+        foreach (var sibling in Nodes.Except([primary, candidate]))
+            await Hosts.RunAsync(sibling, $"{Repmgr} standby follow --upstream-node-id={candidate[^1]}");
+        await RegisterWitnessesAsync(candidate);
+        await PrepareAsync(candidate);
     }
 
     protected override async Task LaunchRouterAsync(string primary)
@@ -121,16 +146,23 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         await QueryAsync(node, "CREATE DATABASE repmgr OWNER repmgr");
     }
 
+    async Task RegisterWitnessesAsync(string primary)
+    {
+        foreach (var witness in Witnesses)
+            await Hosts.RunAsync(witness, $"{Repmgr} {SourceOptions(primary)} witness register --force");
+    }
+
     string SourceOptions(string primary) => $"-h {Hosts.Address(primary)} -U repmgr -d repmgr";
 
     async Task RestartDaemonAsync(string node)
     {
         await KillManagerAsync(node);
         var logged = Hosts.Read(node, "repmgrd.log").Length;
+        var ready = Witnesses.Contains(node) ? "] witness monitoring " : "] monitoring ";
         await Hosts.UntilAsync(
             async () =>
             {
-                if (Hosts.Read(node, "repmgrd.log")[logged..].Contains("] monitoring ", StringComparison.Ordinal))
+                if (Hosts.Read(node, "repmgrd.log")[logged..].Contains(ready, StringComparison.Ordinal))
                     return true;
                 // It ends if the node's registration has not been replayed yet.
                 await StartDaemonAsync(node);
@@ -148,10 +180,15 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             "flock -no repmgrd.lock repmgrd -f ~/repmgr.conf --daemonize=false --no-pid-file"
         );
 
-    /// <summary>Without keepalives, repmgrd hangs if a server becomes silent during a query.</summary>
+    /// <summary>
+    /// repmgr's manual sets only connect_timeout. Without keepalives, repmgrd hangs if a server becomes silent during a
+    /// query.
+    /// </summary>
     string Timeouts =>
-        $"connect_timeout={Options.TimeoutSeconds} tcp_user_timeout={Options.TimeoutSeconds * 1000} "
-        + "keepalives_idle=1 keepalives_interval=1";
+        Options.HasDefaultManagerTimes
+            ? "connect_timeout=2"
+            : $"connect_timeout={Options.TimeoutSeconds} tcp_user_timeout={Options.TimeoutSeconds * 1000} "
+                + "keepalives_idle=1 keepalives_interval=1";
 
     string Configuration(string node) =>
         $"""
@@ -165,9 +202,7 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             pg_basebackup_options='--no-sync --no-manifest'
             priority={100 - (node[^1] - '0')}
             failover=automatic
-            monitor_interval_secs=1
-            reconnect_attempts=2
-            reconnect_interval=3
+            {(Options.HasDefaultManagerTimes ? "" : ShortTimes)}
             use_replication_slots=1
             promote_command='{Repmgr} standby promote'
             follow_command='{Repmgr} standby follow -W --upstream-node-id=%n'

@@ -241,6 +241,24 @@ internal sealed class StackHosts : IAsyncDisposable
     public Task HealAsync(string host, IEnumerable<string> others) =>
         ChangeNeighboursAsync(host, others, to => $"neigh delete {to} dev eth0");
 
+    /// <summary>
+    /// Makes the switch drop all frames between two groups of hosts, also those of ARP. Unlike <see cref="CutAsync"/>,
+    /// it cuts all links at the same moment. This machine still reaches both groups.
+    /// </summary>
+    public Task PartitionAsync(IEnumerable<string> side, IEnumerable<string> otherSide)
+    {
+        var (one, other) = (Ports(side), Ports(otherSide));
+        return FilterAsync(
+            "switch",
+            "table bridge sides { chain passing { type filter hook forward priority 0; "
+                + $"iifname {one} oifname {other} drop; iifname {other} oifname {one} drop; }}; }}"
+        );
+
+        static string Ports(IEnumerable<string> hosts) => $"{{ \"{string.Join("\", \"", hosts)}\" }}";
+    }
+
+    public Task EndPartitionAsync() => FilterAsync("switch", "delete table bridge sides");
+
     /// <summary>Takes a host off the switch, which also cuts it off from the clients.</summary>
     public Task UnplugAsync(string host) => IpAsync("switch", [$"link set {host} nomaster"]);
 

@@ -40,6 +40,15 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>False shortens Primacy's waiting times, so that all automation acts before the operator does.</summary>
     public bool HasDefaultTimes { get; init; }
 
+    /// <summary>True leaves the times of Patroni and repmgr at their defaults, instead of shortening them.</summary>
+    public bool HasDefaultManagerTimes { get; init; }
+
+    /// <summary>True makes the host after the last node repmgr's witness.</summary>
+    public bool HasWitness { get; init; }
+
+    /// <summary>True lets <c>primacy init</c> add the gap and the application's address, as in a new file.</summary>
+    public bool HasChoicesOfInit { get; init; }
+
     public int MaxLostTransactions { get; init; } = 100_000;
 
     public RejoinSetup Rejoin { get; init; }
