@@ -5,6 +5,7 @@ using Primacy.Bench.Commands;
 using Primacy.Bench.KubernetesStory;
 using Primacy.Bench.Merges;
 using Primacy.Bench.Operations;
+using Primacy.Bench.Partitions;
 using Primacy.Bench.ProbeCost;
 using Primacy.Bench.Rejoins;
 using Primacy.Bench.Repairs;
@@ -49,6 +50,7 @@ try
         ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
         ["operations", "switchovers", .. var rest] => await SwitchoverCampaign.RunAsync(rest),
         ["operations", .. var rest] => await OperationsBench.RunAsync(rest),
+        ["partitions", .. var rest] => await PartitionBench.RunAsync(rest),
         ["rollout", .. var rest] => await RolloutBench.RunAsync(rest),
         ["wall", .. var rest] => await WallBench.RunAsync(BenchSettings.Read(rest, WallOptions.Read)),
         ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
