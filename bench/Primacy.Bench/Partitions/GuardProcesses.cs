@@ -48,8 +48,7 @@ internal sealed class GuardProcesses(string executable, ManagedStack stack)
     {
         var sessions = $"""
             SELECT application_name FROM pg_stat_activity
-            WHERE application_name LIKE '%guard%' AND backend_start > to_timestamp({since:0.000})
-                AND coalesce(host(client_addr), '{Hosts.Address(node)}') IN ('{Hosts.Address(node)}', '127.0.0.1')
+            WHERE application_name LIKE 'primacy-guard watches %' AND backend_start > to_timestamp({since:0.000})
             """;
         return Hosts.UntilAsync(
             async () => await stack.QueryAsync(node, sessions) is not [],
