@@ -104,10 +104,12 @@ internal sealed class PartitionTrial(PartitionCase plan, string name, Random ran
             async () => await cluster.Stack.StateAsync(Old) is not { Role: NodeRole.Primary, IsFenced: false }
         );
         cluster.Note("the operator takes over");
-        if (plan.Patroni is PatroniState.Frozen)
-            await cluster.Hosts.SignalAsync(Old, HostSignal.Continue, "patroni");
-        if (plan.Patroni is PatroniState.Killed)
+        if (plan.Patroni is not PatroniState.Running)
+        {
+            // As Primacy advises: a Patroni 3.0.2 that continues can overwrite its successor's leader key.
+            await cluster.Stack.KillManagerAsync(Old);
             await cluster.Stack.BootAsync(Old);
+        }
         if (!plan.Layout.IsPatroni)
             await cluster.Hosts.UntilAsync(
                 async () => await cluster.IsWholeAsync() || await cluster.Service.TryApproveAsync(successor),
