@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Partitions;
@@ -42,10 +43,7 @@ internal sealed class HarmlessEvents(GuardedCluster cluster)
             HarmlessKind.RefusingStandbysAndServiceRestart => await WithoutInterruptionAsync(
                 WithCrashedStandbysAsync(() => RestartServiceAsync(seconds))
             ),
-            HarmlessKind.SilentStandbysAndServiceRestart => await WithCutAsync(
-                cluster.IsolateAsync(standbys),
-                () => RestartServiceAsync(seconds)
-            ),
+            HarmlessKind.SilentStandbysAndServiceRestart => await RestartServiceWithoutStandbysAsync(seconds),
             HarmlessKind.Overload => await WithoutInterruptionAsync(OverloadAsync(seconds)),
             HarmlessKind.PausedPrimary => await PauseAsync([primary], seconds),
             HarmlessKind.PausedStandbys => await WithoutInterruptionAsync(PauseAsync(standbys, seconds)),
@@ -73,6 +71,28 @@ internal sealed class HarmlessEvents(GuardedCluster cluster)
         await cluster.DelayAsync(pause);
         await cluster.Service.LaunchAsync();
         cluster.Note("the service is back");
+    }
+
+    /// <summary>
+    /// Returns the time from the stop of the service to its next login on the primary. The standbys stay silent beyond
+    /// that, so that only the service can end the hold.
+    /// </summary>
+    async Task<double> RestartServiceWithoutStandbysAsync(double pause)
+    {
+        await cluster.IsolateAsync(cluster.Standbys);
+        var stop = Timeline.Now;
+        await RestartServiceAsync(pause);
+        var logins = await cluster.Stack.QueryAsync(
+            cluster.Primary,
+            $"""
+            SELECT extract(epoch FROM backend_start)::text FROM pg_stat_activity
+            WHERE client_addr = '{Hosts.Address(StackHosts.Monitor)}' AND backend_start > to_timestamp({stop:0.000})
+            """
+        );
+        var back = logins.Select(one => double.Parse(one, CultureInfo.InvariantCulture)).Append(Timeline.Now).Min();
+        await cluster.DelayAsync(3 * HarmlessTrial.ExtraWaitSeconds);
+        await cluster.HealAsync();
+        return back - stop;
     }
 
     /// <summary>The package is replaced on all hosts at once, which restarts the service and each guard.</summary>
