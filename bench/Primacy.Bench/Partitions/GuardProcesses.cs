@@ -31,7 +31,7 @@ internal sealed class GuardProcesses(string executable, ManagedStack stack)
             """
         );
         await Hosts.StartAsync(node, "guard", "sh guard");
-        await WaitForSessionAsync(node, since: 0);
+        await WaitForSessionAsync(node);
     }
 
     /// <summary>Ends a member's guard with SIGTERM, and waits for its successor.</summary>
@@ -44,7 +44,8 @@ internal sealed class GuardProcesses(string executable, ManagedStack stack)
 
     public Task<int[]> ProcessesAsync(string node) => Hosts.ProcessesAsync(node, Program);
 
-    Task WaitForSessionAsync(string node, double since)
+    /// <summary>Waits until a member's guard has a session on its server that began after a time.</summary>
+    public Task WaitForSessionAsync(string node, double since = 0)
     {
         var sessions = $"""
             SELECT application_name FROM pg_stat_activity

@@ -19,6 +19,9 @@ internal sealed class KillTrial(ClusterLayout layout, StandbyNames names, int ro
     /// <summary>A client without an acknowledgement for this long is held.</summary>
     const double HeldSeconds = 1.5;
 
+    /// <summary>ALTER SYSTEM creates, writes and renames a file. After that, only the reload is left.</summary>
+    static readonly int?[] Moments = [null, null, 1, 2, 3, 3, 3];
+
     readonly List<Round> _rounds = [];
 
     public static IEnumerable<(ClusterLayout Layout, StandbyNames Names)> Cases =>
@@ -68,10 +71,11 @@ internal sealed class KillTrial(ClusterLayout layout, StandbyNames names, int ro
                 number + 1,
                 KillsGuard: number % 2 == 0,
                 IsAtHold: number / 2 % 2 == 0,
-                Changes: random.Next(3) == 0 ? null : random.Next(1, 7),
+                Changes: Moments[random.Next(Moments.Length)],
                 Seconds: Draw(random, 0, StepSeconds),
-                Linger: Draw(random, 0, StepSeconds)
+                Linger: Draw(random, HeldSeconds, StepSeconds)
             );
+            await cluster.Guards.WaitForSessionAsync(cluster.Primary);
             cluster.Note($"{round}, with the primary {cluster.Primary}");
             var start = Timeline.Now;
             await PlayAsync(cluster, client, round);
