@@ -23,6 +23,7 @@ internal sealed class PartitionTrial(PartitionCase plan, string name, Random ran
     double? _promotion;
     double? _demotion;
     double? _healing;
+    string _successor = "-";
     int? _lost;
     string _rows = "-";
 
@@ -38,6 +39,7 @@ internal sealed class PartitionTrial(PartitionCase plan, string name, Random ran
                 "Patroni's demotion",
                 "promotion",
                 "healing",
+                "new primary: holds, longest wait",
                 "rows to recover",
                 "acknowledged rows that exist once",
                 "gates",
@@ -75,6 +77,9 @@ internal sealed class PartitionTrial(PartitionCase plan, string name, Random ran
         {
             JudgeOldPrimary(cluster, [.. near.Acknowledged, .. far.Acknowledged], cut);
         }
+        var holds = cluster.ServerEventsSince(cut).Count(one => one is { Node: not Old, Kind: ServerEventKind.Hold });
+        var waits = far.Log.Where(one => one is { Mark: not null, Server: not Old }).Select(one => (double?)one.Wait);
+        _successor = $"{holds}, {Seconds(waits.Max())}";
         near.Stop();
         far.Stop();
         await RecoverAsync(cluster, [.. near.Acknowledged, .. far.Acknowledged]);
@@ -85,7 +90,9 @@ internal sealed class PartitionTrial(PartitionCase plan, string name, Random ran
         await cluster.Hosts.UntilAsync(() => Promotions().Any(), "a standby is promoted");
         var promotion = Promotions().First();
         _promotion = promotion.At - cut;
-        await far.WaitForCommitAsync();
+        // A new primary without the service may have no voice, and then holds its own commits.
+        if (!plan.IsServiceWithPrimary)
+            await far.WaitForCommitAsync();
         await cluster.DelayAsync(WatchSeconds);
         return promotion.Node;
 
@@ -165,6 +172,7 @@ internal sealed class PartitionTrial(PartitionCase plan, string name, Random ran
             Seconds(_demotion),
             Seconds(_promotion),
             Seconds(_healing),
+            _successor,
             _lost is null ? "-" : $"{_lost}",
             _rows,
             Verdict,
