@@ -36,6 +36,8 @@ internal sealed record ClusterLayout(PeerKind Manager, int Members, bool HasWitn
             HasChoicesOfInit = true,
             HasDefaultTimes = true,
             HasDefaultManagerTimes = true,
+            // As in repmgr's manual. After an interruption, a standby then waits for TCP's next retransmission.
+            RepmgrTimeouts = "connect_timeout=2",
             MaxLostTransactions = 0,
             FollowsUpLosses = true,
             TimeoutSeconds = 5,

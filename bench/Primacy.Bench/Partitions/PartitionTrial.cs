@@ -6,11 +6,15 @@ namespace Primacy.Bench.Partitions;
 /// Cuts the primary off until a standby has replaced it, with a client on each side. Then it heals the partition, lets
 /// the repair run, recovers the lost rows, and looks for each acknowledged row.
 /// </summary>
-internal sealed class PartitionTrial(PartitionCase plan, string name, Random random) : Trial(name, plan.Layout.Options)
+internal sealed class PartitionTrial(PartitionCase plan, string name, Random random)
+    : Trial(name, plan.Layout.Options with { RepmgrTimeouts = Keepalives })
 {
     public const double GoalSeconds = 3;
 
     const string Old = "db1";
+
+    /// <summary>Without them, a repmgrd that is cut off during a query hangs, and promotes no standby.</summary>
+    const string Keepalives = "connect_timeout=2 tcp_user_timeout=2000 keepalives_idle=1 keepalives_interval=1";
 
     /// <summary>The time for which both sides are left alone, after the promotion and after the healing.</summary>
     const double WatchSeconds = 15;

@@ -180,15 +180,11 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             "flock -no repmgrd.lock repmgrd -f ~/repmgr.conf --daemonize=false --no-pid-file"
         );
 
-    /// <summary>
-    /// repmgr's manual sets only connect_timeout. Without keepalives, repmgrd hangs if a server becomes silent during a
-    /// query.
-    /// </summary>
+    /// <summary>Without keepalives, repmgrd hangs if a server becomes silent during a query.</summary>
     string Timeouts =>
-        Options.HasDefaultManagerTimes
-            ? "connect_timeout=2"
-            : $"connect_timeout={Options.TimeoutSeconds} tcp_user_timeout={Options.TimeoutSeconds * 1000} "
-                + "keepalives_idle=1 keepalives_interval=1";
+        Options.RepmgrTimeouts
+        ?? $"connect_timeout={Options.TimeoutSeconds} tcp_user_timeout={Options.TimeoutSeconds * 1000} "
+            + "keepalives_idle=1 keepalives_interval=1";
 
     string Configuration(string node) =>
         $"""

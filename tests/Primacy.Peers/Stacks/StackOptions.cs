@@ -43,6 +43,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True leaves the times of Patroni and repmgr at their defaults, instead of shortening them.</summary>
     public bool HasDefaultManagerTimes { get; init; }
 
+    /// <summary>libpq's timeouts in repmgr's conninfo; null derives them from <see cref="TimeoutSeconds"/>.</summary>
+    public string? RepmgrTimeouts { get; init; }
+
     /// <summary>True makes the host after the last node repmgr's witness.</summary>
     public bool HasWitness { get; init; }
 
