@@ -1,4 +1,4 @@
-using System.Diagnostics;
+using System.Globalization;
 using Primacy.Bench.SplitBrain;
 using Primacy.Peers.Stacks;
 
@@ -14,16 +14,18 @@ internal sealed class CostTrial(ClusterLayout layout) : Trial($"cost-{layout}", 
     const double MeasuredSeconds = 90;
 
     double? _megabytes;
+    double? _ownMegabytes;
     double? _percent;
 
     public static string Report(IEnumerable<CostTrial> trials) =>
         Table(
-            ["guard of the primary", "resident MB", "% of a core", "goals"],
+            ["guard of the primary", "resident MB", "of that, not mapped from files", "% of a core", "goals"],
             trials.Select(one =>
                 (string[])
                     [
                         one.Name,
                         $"{one._megabytes:0.0}",
+                        $"{one._ownMegabytes:0.0}",
                         $"{one._percent:0.00}",
                         one is { _megabytes: <= GoalMegabytes, _percent: <= GoalPercent } ? "met" : "missed",
                     ]
@@ -38,7 +40,14 @@ internal sealed class CostTrial(ClusterLayout layout) : Trial($"cost-{layout}", 
         var (start, used) = (Timeline.Now, CpuClock.Read(id));
         await cluster.DelayAsync(MeasuredSeconds);
         _percent = 100 * (CpuClock.Read(id) - used).TotalSeconds / (Timeline.Now - start);
-        using var guard = Process.GetProcessById(id);
-        _megabytes = guard.WorkingSet64 / 1e6;
+        _megabytes = ReadMegabytes(id, "VmRSS:");
+        _ownMegabytes = _megabytes - ReadMegabytes(id, "RssFile:");
+    }
+
+    static double ReadMegabytes(int process, string field)
+    {
+        var line = File.ReadLines($"/proc/{process}/status")
+            .First(one => one.StartsWith(field, StringComparison.Ordinal));
+        return long.Parse(line[field.Length..^"kB".Length], CultureInfo.InvariantCulture) * 1024 / 1e6;
     }
 }
