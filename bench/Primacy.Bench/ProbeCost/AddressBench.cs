@@ -76,7 +76,7 @@ internal static class AddressBench
         Console.WriteLine($"{name, -31}{string.Concat(costs.Select(one => $"{one, 11:0.00}"))}");
 
         async Task<bool> ReachesPrimaryAsync() =>
-            (await probe.AskAsync(releasesServer: false, hosts.Cancellation)).Server is { IsInRecovery: false };
+            (await probe.AskAsync(hosts.Cancellation)).Server is { IsInRecovery: false };
 
         async Task LogInAsync(int count)
         {
