@@ -121,7 +121,7 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
         && member.LastKnown is { Role: ServerRole.Primary, WasFenced: false } known
         && now - known.SeenAt < GuardState.SuccessorMemory;
 
-    async Task AskAsync(PolledAddress address, Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
+    static async Task AskAsync(PolledAddress address, Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
     {
         var login = await address.Probe.LogInAsync(staysOn, cancellation);
         address.Report = login.Report.After(address.Report);
