@@ -219,7 +219,7 @@ public sealed class GuardWatchTests
         await guarded.HoldsAsync(
             $"SELECT count(*) > 0 FROM pg_stat_activity WHERE query = $${SessionQueries.SuccessorNotice}$$"
         );
-        await guarded.HoldsAsync($"SELECT now() > '{DateTimeOffset.UtcNow.AddSeconds(13):O}'");
+        await guarded.HoldsAsync($"SELECT now() > '{TimeProvider.System.GetUtcNow().AddSeconds(13):O}'");
 
         service.Freeze();
         await guarded.WaitsAsync(seconds: 3);
