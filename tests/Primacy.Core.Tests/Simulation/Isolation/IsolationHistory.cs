@@ -149,6 +149,9 @@ sealed class IsolationHistory : ISimulationResult
         Scheduler.After(length, _cluster.Separate(Primary));
         if (Scheduler.Chance(0.3))
             Scheduler.Within(0, length, () => _guards[0].Restart(500));
+        // Without the service, only the standbys can end the hold.
+        if (Scheduler.Chance(0.3))
+            Scheduler.Within(0, length, () => _cluster.Service.IsRunning = false);
         ExpectNoHarm(length);
     }
 
