@@ -11,7 +11,7 @@ namespace Primacy.Tests;
 public sealed class SlowTestsFirst : ITestCollectionOrderer
 {
     /// <summary>The tests of a class run one at a time, and this one has over a hundred merges.</summary>
-    static readonly string? LongestClass = typeof(Merge.DecodedMergeTests).FullName;
+    const string LongestClass = "Primacy.Tests.Merge.DecodedMergeTests";
 
     public IReadOnlyCollection<TCollection> OrderTestCollections<TCollection>(
         IReadOnlyCollection<TCollection> testCollections
@@ -20,7 +20,7 @@ public sealed class SlowTestsFirst : ITestCollectionOrderer
         [
             .. DefaultTestCollectionOrderer
                 .Instance.OrderTestCollections(testCollections)
-                .OrderByDescending(one => ClassOf(one) == LongestClass)
+                .OrderByDescending(one => ClassOf(one) is LongestClass)
                 .ThenByDescending(one => PlaceOf(one)),
         ];
 
