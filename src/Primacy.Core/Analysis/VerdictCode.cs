@@ -54,8 +54,6 @@ internal static class VerdictCodes
 
     static readonly VerdictDescriptor ProtectionReduced = new("protection-reduced", Severity.Warning, null)
     {
-        // ProtectionTracker has already waited for a second check.
-        FiresAfter = TimeSpan.Zero,
         Title = VerdictTitles.Fixed("protection is reduced"),
         NextStep = _ => "Correct it as described; until then, a failover or a split may lose commits for good.",
     };

@@ -16,12 +16,6 @@ internal delegate string VerdictTitle(Verdict verdict, Func<InstanceId, string> 
 /// <param name="Detect">Null if no view shows it.</param>
 internal sealed record VerdictDescriptor(string Slug, Severity Severity, Detector? Detect)
 {
-    /// <summary>
-    /// The default time for which the condition must hold before its incident fires, long enough for a restart or
-    /// failover that causes it to finish. Null if it never becomes an incident.
-    /// </summary>
-    public required TimeSpan? FiresAfter { get; init; }
-
     public required VerdictTitle Title { get; init; }
 
     /// <summary>Returns what the on-call engineer should do, as a sentence.</summary>
@@ -32,12 +26,7 @@ internal sealed record VerdictDescriptor(string Slug, Severity Severity, Detecto
 
     /// <summary>Describes a verdict that never becomes an incident.</summary>
     public static VerdictDescriptor OfState(string slug, Severity severity, Detector? detect) =>
-        new(slug, severity, detect)
-        {
-            FiresAfter = null,
-            Title = VerdictTitles.Fixed(slug),
-            NextStep = _ => "See the cluster's page.",
-        };
+        new(slug, severity, detect) { Title = VerdictTitles.Fixed(slug), NextStep = _ => "See the cluster's page." };
 }
 
 /// <summary>The usual forms of titles.</summary>

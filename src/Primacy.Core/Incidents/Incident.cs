@@ -154,10 +154,7 @@ internal enum RepairPhase
 /// <param name="Incident">The incident after the change.</param>
 internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, Incident Incident)
 {
-    /// <summary>The time for which a delayed notification waits.</summary>
-    public static TimeSpan Delay { get; } = TimeSpan.FromSeconds(10);
-
-    /// <summary>True if its notification waits some seconds for a newer one that replaces it.</summary>
+    /// <summary>True if its notification waits for <see cref="Delays.Update"/>.</summary>
     public bool IsDelayed { get; init; }
 
     /// <summary>True if receivers are notified. A failover is notified once, even if its record changes.</summary>

@@ -103,7 +103,7 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
         // Writes that fail on a new primary continue the outage of its failover. Their alert takes some time.
         if (effect.Code is VerdictCode.WritesBlocked)
             return earlier
-                .Where(one => one.Code is VerdictCode.Failover && effect.Since - one.LastSeen < 2 * Story.SettleTime)
+                .Where(one => one.Code is VerdictCode.Failover && effect.Since - one.LastSeen < 2 * Delays.Settling)
                 .MaxBy(one => one.Since);
         if (IsDisruption(effect) || IsReopened(effect, all) || earlier.Any(one => IsLossOf(effect, one)))
             return null;
@@ -120,6 +120,6 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
             ? failover.Verdict.Primaries.Contains(loss.Kept)
             : failover.Verdict.Subjects.Any(effect.Verdict.Subjects.Contains);
         return hasSameServer
-            && (effect.Since - failover.LastSeen < Story.SettleTime || effect.Loss?.Branch.SeenAt == failover.Since);
+            && (effect.Since - failover.LastSeen < Delays.Settling || effect.Loss?.Branch.SeenAt == failover.Since);
     }
 }

@@ -7,27 +7,8 @@ namespace Primacy.Incidents;
 /// <summary>Durations after which incidents fire and resolve.</summary>
 internal sealed record IncidentPolicy
 {
-    /// <summary>
-    /// A primary that restarts after a change of password looks empty until a standby streams again. By default,
-    /// standbys try that every 5 seconds.
-    /// </summary>
-    static TimeSpan StandbyReconnectTime => TimeSpan.FromSeconds(7);
-
-    /// <summary>Another site is not read a second time, so its next polls confirm its primary.</summary>
-    static TimeSpan SiteConfirmationTime => TimeSpan.FromSeconds(2);
-
-    /// <summary>An address is tried every two seconds, and a proxy restarts within a few.</summary>
-    static TimeSpan AddressTime => TimeSpan.FromSeconds(8);
-
-    static TimeSpan IntermittentTime => TimeSpan.FromSeconds(30);
-
-    static readonly TimeSpan PlannedOutageMax = TimeSpan.FromMinutes(1);
-
-    /// <summary>
-    /// Time for which a condition must be absent before its incident resolves, so that flapping causes a single
-    /// notification. Default 5 s.
-    /// </summary>
-    public TimeSpan KeepFiringFor { get; init; } = TimeSpan.FromSeconds(5);
+    /// <summary>Time for which a condition must be absent before its incident resolves.</summary>
+    public TimeSpan KeepFiringFor { get; init; } = Delays.KeepFiring;
 
     /// <summary>
     /// The longest gap between two polls that counts as observed time. Default 2.5 s: the usual interval plus one probe
@@ -73,7 +54,7 @@ internal sealed record IncidentPolicy
         : MaxGap;
 
     /// <summary>Returns how long a condition must hold before its incident fires; null if it never does.</summary>
-    public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? code.Descriptor.FiresAfter;
+    public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? Delays.Of(code);
 
     /// <summary>Checks whether the configuration sets that time, which then applies after a failover, too.</summary>
     public bool HasConfiguredDuration(VerdictCode code) => Find(ForOverrides, code) is not null;
@@ -86,14 +67,14 @@ internal sealed record IncidentPolicy
         if (Find(ForOverrides, incident.Code) is { } configured)
             return configured;
         if (incident.Verdict is { Code: VerdictCode.OutdatedPrimary, SubKind: SubKind.Empty })
-            return StandbyReconnectTime;
+            return Delays.EmptyPrimary;
         if (UnexpectedPrimary.IsBetweenSites(incident.Verdict))
-            return SiteConfirmationTime;
+            return Delays.OtherSite;
         if (incident.Verdict.IsBlockedAtAddress)
-            return AddressTime;
+            return Delays.Address;
         return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
-            ? PlannedOutageMax
-            : incident.Code.Descriptor.FiresAfter;
+            ? Delays.Settling
+            : Delays.Of(incident.Code);
     }
 
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>
@@ -104,9 +85,9 @@ internal sealed record IncidentPolicy
     /// </summary>
     public TimeSpan KeepFiringForIncident(Incident incident) =>
         KeepFiringForCode(incident.Code) is var usual
-        && usual < IntermittentTime
+        && usual < Delays.Calm
         && incident.Verdict.Has(CauseCode.AddressIntermittent)
-            ? IntermittentTime
+            ? Delays.Calm
             : usual;
 
     static bool IsEffectOfRestart(VerdictCode code) =>

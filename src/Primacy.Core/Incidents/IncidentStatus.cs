@@ -85,7 +85,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     {
         if (verdict.Code is not VerdictCode.MultiplePrimaries)
         {
-            var next = verdict.Code.Descriptor.FiresAfter is null ? null : verdict.Code.Descriptor.NextStep(verdict);
+            var next = Delays.Of(verdict.Code) is null ? null : verdict.Code.Descriptor.NextStep(verdict);
             return new(verdict.Summary, NextAction.None, next);
         }
         // The verdict is from the poll before, and still shows the fence.

@@ -24,7 +24,7 @@ internal static class IncidentTracker
         foreach (var finding in assessment.Findings)
         {
             // A healthy cluster and a switchover in progress are states, not incidents.
-            if (finding.Code.Descriptor.FiresAfter is null)
+            if (Delays.Of(finding.Code) is null)
                 continue;
             var current = Find(open, finding.Code);
             if (current is null && finding.Detection is not Detection.Present)

@@ -17,15 +17,6 @@ internal sealed class Story(
     IncidentPolicy policy
 )
 {
-    /// <summary>The time that an HA manager gets to replace a silent primary, and the members to follow.</summary>
-    public static TimeSpan SettleTime { get; } = TimeSpan.FromMinutes(1);
-
-    /// <summary>The time that a router gets to find a new primary, before the delay of the alert begins.</summary>
-    static TimeSpan RouterTime => TimeSpan.FromSeconds(10);
-
-    /// <summary>That time ends early in an outage of this age, so that none lasts for 30 s without a page.</summary>
-    static TimeSpan UnpagedMax => TimeSpan.FromSeconds(17);
-
     /// <summary>The incidents that were open before this poll.</summary>
     public EquatableArray<Incident> Before { get; init; }
 
@@ -42,7 +33,7 @@ internal sealed class Story(
 
     /// <summary>
     /// Returns the last time at which a member was promoted, several primaries answered, or an alert about a second
-    /// primary was ending. Null if that is longer ago than <see cref="SettleTime"/>.
+    /// primary was ending. Null if that is longer ago than <see cref="Delays.Settling"/>.
     /// </summary>
     /// <param name="before">The result of the previous poll.</param>
     public static DateTimeOffset? SettlingSince(
@@ -166,7 +157,7 @@ internal sealed class Story(
             };
     }
 
-    static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < SettleTime;
+    static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < Delays.Settling;
 
     /// <summary>A warning about silent members or about a router adds nothing to the alert that writes fail.</summary>
     static bool RepeatsOutage(Verdict finding, List<Incident> open) =>
@@ -184,8 +175,8 @@ internal sealed class Story(
     /// <summary>Checks whether a failing address may only be following a primary that has just appeared.</summary>
     bool AwaitsRouter() =>
         view.Primaries is [var primary]
-        && view.At - AddressStatus.AppearedAt(primary) < RouterTime
-        && !AddressFaults.FindBroken(view).Any(one => view.At - one.Report.FailingSince >= UnpagedMax);
+        && view.At - AddressStatus.AppearedAt(primary) < Delays.Restart
+        && !AddressFaults.FindBroken(view).Any(one => view.At - one.Report.FailingSince >= Delays.RouterMax);
 
     /// <summary>A standby on the losing branch cannot replicate, and its own alert names the remedy.</summary>
     bool RepeatsDivergence(Verdict finding, List<Incident> open) =>

@@ -9,26 +9,11 @@ namespace Primacy.Ledger;
 /// </summary>
 internal static class LossNews
 {
-    /// <summary>The time in which a recording ends, so that the first notification can have its count.</summary>
-    static readonly TimeSpan CertainDelay = TimeSpan.FromSeconds(3);
-
-    /// <summary>The time for a proof that nothing was lost, which may need the former primary.</summary>
-    static readonly TimeSpan PossibleDelay = TimeSpan.FromSeconds(30);
-
-    /// <summary>The time for which a reading holds back an alert, or its change from a warning to critical.</summary>
-    static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(20);
-
-    /// <summary>The time for counting the WAL of a member that has answered, which may be rewound first.</summary>
-    static readonly TimeSpan CountWaitMax = TimeSpan.FromSeconds(45);
-
-    /// <summary>The time for which a reading holds back other changes.</summary>
-    static readonly TimeSpan UpdateWaitMax = TimeSpan.FromMinutes(5);
-
     /// <summary>Checks whether a pending loss fires.</summary>
     public static bool IsDue(Incident pending, Loss loss, DateTimeOffset now) =>
         // The alert of a split ends when its entry opens, and counted commits must not be without one.
         loss is { Branch.Split: not null, IsCounted: true, IsCountMerged: false, Export: not null }
-        || (HasLasted(pending, loss, now) && !IsBeingRead(loss, now, AlertWaitMax));
+        || (HasLasted(pending, loss, now) && !IsBeingRead(loss, now, Delays.LossReading));
 
     /// <summary>Checks for a known loss whose alert only waits for a reading.</summary>
     public static bool IsAlertHeld(Incident incident, DateTimeOffset now) =>
@@ -43,17 +28,17 @@ internal static class LossNews
         || (firing.Loss is { } known && (HasProgress(known, next) || OutgrowsMerge(known, next)));
 
     public static bool IsUpdateHeld(Incident firing, Loss next, DateTimeOffset now) =>
-        IsBeingRead(next, now, Escalates(firing, next) ? AlertWaitMax : UpdateWaitMax);
+        IsBeingRead(next, now, Escalates(firing, next) ? Delays.LossReading : Delays.LossUpdate);
 
     static bool HasLasted(Incident pending, Loss loss, DateTimeOffset now) =>
-        (now - pending.Since).Duration() >= (loss.IsCertain ? CertainDelay : PossibleDelay);
+        (now - pending.Since).Duration() >= (loss.IsCertain ? Delays.CertainLoss : Delays.PossibleLoss);
 
     static bool IsBeingRead(Loss loss, DateTimeOffset now, TimeSpan limit) =>
         (now - loss.Copies.ReadingSince)?.Duration() < limit || AwaitsCount(loss, now);
 
     /// <summary>A position proves no commit: a shutdown alone can skip the rest of a segment.</summary>
     static bool AwaitsCount(Loss loss, DateTimeOffset now) =>
-        loss.State is LossState.UnreadWal && (now - loss.Copies.CountableSince)?.Duration() < CountWaitMax;
+        loss.State is LossState.UnreadWal && (now - loss.Copies.CountableSince)?.Duration() < Delays.LossCounting;
 
     static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCritical;
 

@@ -27,9 +27,6 @@ internal abstract record DeliveryDecision
 /// </summary>
 internal static class DeliveryDecisions
 {
-    /// <summary>The time that a person gets after a merge to deal with the warning about its rest.</summary>
-    static readonly TimeSpan ReminderDelay = TimeSpan.FromHours(1);
-
     static readonly TimeSpan EndingCheckInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
@@ -45,8 +42,8 @@ internal static class DeliveryDecisions
     /// <summary>Returns the mute that makes the warning after a merge a reminder; null for other incidents.</summary>
     public static Mute? FindReminderDelay(Incident incident, DateTimeOffset now) =>
         incident is { Loss.IsReminder: true, Verdict.IsUnconfirmed: true }
-        && (now - incident.Since).Duration() < ReminderDelay
-            ? new(MuteKind.Merge, incident.Key, By: "", Reason: "", incident.Since + ReminderDelay)
+        && (now - incident.Since).Duration() < Delays.Reminder
+            ? new(MuteKind.Merge, incident.Key, By: "", Reason: "", incident.Since + Delays.Reminder)
             : null;
 
     /// <summary>Decides about the oldest undelivered event.</summary>

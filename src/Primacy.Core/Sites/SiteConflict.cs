@@ -50,7 +50,7 @@ internal static class SiteConflict
         // A failover at the site of a drill, or at the one in service, must not count as the choice of the other site.
         var successors =
             from stopped in former
-            where stopped is { State: null, LastKnown: { } known } && view.At - known.SeenAt < Story.SettleTime
+            where stopped is { State: null, LastKnown: { } known } && view.At - known.SeenAt < Delays.Settling
             where active.Count > 0 && !active.Contains(view.SiteOf(stopped.Id))
             from standby in view.Standbys
             where view.SiteOf(standby.Id) == view.SiteOf(stopped.Id) && !IsFollowing(view, standby)

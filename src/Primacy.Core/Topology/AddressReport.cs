@@ -4,12 +4,6 @@ namespace Primacy.Topology;
 /// <param name="Address">Its host and port.</param>
 internal sealed record AddressReport(string Address, AddressOrigin Origin)
 {
-    /// <summary>The logins in a row that end a failure.</summary>
-    const int SuccessesMin = 3;
-
-    /// <summary>The logins in a row after which a further failure is a new one. They take about 30 seconds.</summary>
-    const int CalmSuccesses = 15;
-
     /// <summary>The start of that login; null if there was none yet.</summary>
     public DateTimeOffset? At { get; init; }
 
@@ -62,7 +56,7 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     public bool IsAlternating { get; init; }
 
     /// <summary>Checks that it leads only to its last primary.</summary>
-    public bool HasSettled() => LastPrimaryLogins >= SuccessesMin && !IsAlternating;
+    public bool HasSettled() => LastPrimaryLogins >= Delays.SettledLogins && !IsAlternating;
 
     /// <summary>Continues the history of the address from before a restart or a reload.</summary>
     public AddressReport Resume(AddressReport earlier) =>
@@ -78,9 +72,9 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     {
         if (Server is not { IsInRecovery: false })
             return Failed(earlier, At!.Value);
-        var successes = earlier.Successes + 1 < CalmSuccesses ? earlier.Successes + 1 : null;
+        var successes = earlier.Successes + 1 < Delays.CalmLogins ? earlier.Successes + 1 : null;
         var isSame = Server.StartedAt == earlier.LastPrimary?.StartedAt;
-        var logins = isSame ? Math.Min(earlier.LastPrimaryLogins + 1, CalmSuccesses) : 1;
+        var logins = isSame ? Math.Min(earlier.LastPrimaryLogins + 1, Delays.CalmLogins) : 1;
         return this with
         {
             HasWorked = true,
@@ -88,10 +82,10 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
             LastPrimaryLogins = logins,
             FormerPrimary = isSame ? earlier.FormerPrimary : earlier.LastPrimary,
             IsAlternating =
-                logins < CalmSuccesses
+                logins < Delays.CalmLogins
                 && (earlier.IsAlternating || (!isSame && Server.StartedAt == earlier.FormerPrimary?.StartedAt)),
             Successes = successes,
-            FailingSince = successes < SuccessesMin ? earlier.FailingSince : null,
+            FailingSince = successes < Delays.SettledLogins ? earlier.FailingSince : null,
             IsIntermittent = earlier.IsIntermittent && successes is not null,
         };
     }

@@ -8,16 +8,11 @@ namespace Primacy.Monitoring;
 internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, QueryDefects? defects = null)
     : IAsyncDisposable
 {
-    static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
-
-    /// <summary>A login through a pooler takes several round trips more than a probe.</summary>
-    static readonly TimeSpan TimeoutMin = TimeSpan.FromSeconds(4);
-
     readonly CancellationTokenSource _stop = new();
     readonly PolledAddress[] _addresses =
     [
         .. cluster.Addresses.Select(address => new PolledAddress(
-            new(address, cluster.Timeout > TimeoutMin ? cluster.Timeout : TimeoutMin, time, defects),
+            new(address, cluster.Timeout > Delays.LoginTimeout ? cluster.Timeout : Delays.LoginTimeout, time, defects),
             new(address.Name, address.Origin)
         )),
     ];
@@ -85,7 +80,9 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
 
     /// <summary>Checks for a primary whose shutdown takes so long that it probably waits for its sessions.</summary>
     static bool AwaitsSessions(ClusterView view) =>
-        view.PossiblyWritablePrimaries.Any(one => one.IsShuttingDown && view.At - one.LastKnown!.SeenAt > 2 * Interval);
+        view.PossiblyWritablePrimaries.Any(one =>
+            one.IsShuttingDown && view.At - one.LastKnown!.SeenAt > 2 * Delays.LoginInterval
+        );
 
     async Task PollAsync(PolledAddress address)
     {
@@ -102,7 +99,9 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
             await AskAsync(address, IsOnlyReachedByAddress, _stop.Token);
             // The pause begins after the answer, so that a slow router gets a rest. But the guard of a primary that
             // has just been cut off must notice the service before it makes commits wait.
-            await cutOff.WaitAsync(Interval, time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await cutOff
+                .WaitAsync(Delays.LoginInterval, time, _stop.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -87,7 +87,7 @@ internal sealed class RepairNotifier(
     RepairProgress WithDelayedFence(Incident incident, RepairProgress progress, DateTimeOffset now) =>
         _delayedFences.TryRemove(incident.Cluster, out var fence)
         && fence.Incident.Key == incident.Key
-        && now - fence.At < IncidentEvent.Delay
+        && now - fence.At < Delays.Update
         && progress.Phase is not RepairPhase.Lifted
         && fence.Incident.Repair is { } report
             ? progress with

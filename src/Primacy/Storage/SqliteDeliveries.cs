@@ -254,7 +254,7 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         );
         if (waiting is not [var (id, split)] || !SplitNews.Completes(change, split))
             return false;
-        var due = change.IsDelayed ? now + IncidentEvent.Delay : now;
+        var due = change.IsDelayed ? now + Delays.Update : now;
         connection.Execute(
             $"UPDATE delivery SET event = {eventId}, created_at = {now}, next_attempt = {due} WHERE id = {id}"
         );
@@ -269,7 +269,7 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         DateTimeOffset now
     )
     {
-        var due = change.IsDelayed ? now + IncidentEvent.Delay : now;
+        var due = change.IsDelayed ? now + Delays.Update : now;
         if (!SplitNews.AppliesTo(change))
             return due;
         var split = change.Incident;

@@ -163,7 +163,7 @@ public sealed class CurrentAdviceTests
 
     Incident SentAfter(params string[] poll)
     {
-        _cluster.Now += IncidentEvent.Delay;
+        _cluster.Now += Delays.Update;
         var step = _cluster.Look(poll);
         return CurrentAdvice.Restate(_report, step.State.Incidents, step.View).Incident;
     }

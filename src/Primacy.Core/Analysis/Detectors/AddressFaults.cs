@@ -52,7 +52,7 @@ internal static class AddressFaults
                 // If that began in the outage, it may reject every login, as when pg_hba.conf lacks the proxy.
                 { Report.HasWorked: true, State: AddressState.LoginRejected } => outageSince
                     - address.Report.FailingSince
-                    < TimeSpan.FromMinutes(1),
+                    < Delays.Settling,
                 // One that was configured during the outage may be another name of the broken one.
                 { Report: { HasWorked: false, Origin: AddressOrigin.Configured } report } => report.At is null
                     || report.FailingSince > outageSince,

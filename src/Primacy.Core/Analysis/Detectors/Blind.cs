@@ -10,7 +10,6 @@ internal static class Blind
     public static VerdictDescriptor Descriptor { get; } =
         new("blind", Severity.Warning, Detect)
         {
-            FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("too few servers respond"),
             NextStep = _ => "Find out why the servers do not respond; until they do, a split brain cannot be detected.",
         };

@@ -14,8 +14,6 @@ internal static class ConfigurationFault
     public static VerdictDescriptor Descriptor { get; } =
         new("configuration-fault", Severity.Warning, Detect)
         {
-            // A standby that was just added is declared a little later.
-            FiresAfter = TimeSpan.FromMinutes(1),
             Title = VerdictTitles.Fixed("configuration-fault"),
             NextStep = _ =>
                 "Correct the configuration as described; until then, a split or an outage may go undetected.",

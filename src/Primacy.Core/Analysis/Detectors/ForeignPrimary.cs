@@ -10,7 +10,6 @@ internal static class ForeignPrimary
     public static VerdictDescriptor Descriptor { get; } =
         new("foreign-primary", Severity.Critical, Detect)
         {
-            FiresAfter = TimeSpan.Zero,
             Title = VerdictTitles.OfSubjects("belongs to another cluster", "belong to other clusters"),
             NextStep = _ => "Keep clients away from the server that belongs to another cluster.",
             IsConflict = true,

@@ -16,12 +16,7 @@ internal static class IsolatedPrimarySuspected
 {
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
-        new("isolated-primary-suspected", Severity.Critical, Detect)
-        {
-            FiresAfter = TimeSpan.FromSeconds(5),
-            Title = Title,
-            NextStep = NextStep,
-        };
+        new("isolated-primary-suspected", Severity.Critical, Detect) { Title = Title, NextStep = NextStep };
 
     static string Title(Verdict verdict, Func<InstanceId, string> name)
     {

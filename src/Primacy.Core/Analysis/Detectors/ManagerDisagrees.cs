@@ -10,8 +10,6 @@ internal static class ManagerDisagrees
     public static VerdictDescriptor Descriptor { get; } =
         new("manager-disagrees", Severity.Warning, Detect)
         {
-            // HA managers notice a failover later than Primacy does.
-            FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("HA manager and servers disagree"),
             NextStep = _ => "Find out why the HA manager and the servers disagree.",
         };

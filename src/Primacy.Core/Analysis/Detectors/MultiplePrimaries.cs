@@ -11,7 +11,6 @@ internal static class MultiplePrimaries
     public static VerdictDescriptor Descriptor { get; } =
         new("multiple-primaries", Severity.Critical, Detect)
         {
-            FiresAfter = TimeSpan.Zero,
             Title = (verdict, _) => $"{verdict.Subjects.Count} primaries",
             NextStep = _ => "Stop client writes to all but one primary.",
             IsConflict = true,

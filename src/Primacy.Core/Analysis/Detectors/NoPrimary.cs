@@ -8,12 +8,7 @@ internal static class NoPrimary
 {
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
-        new("no-primary", Severity.Critical, Detect)
-        {
-            FiresAfter = TimeSpan.FromSeconds(10),
-            Title = Title,
-            NextStep = NextStep,
-        };
+        new("no-primary", Severity.Critical, Detect) { Title = Title, NextStep = NextStep };
 
     /// <summary>Returns an outage's verdict after a promotion beside a primary that is still silent.</summary>
     public static Verdict AfterPromotion(Verdict outage, Verdict suspicion) =>

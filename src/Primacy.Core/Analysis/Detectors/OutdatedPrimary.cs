@@ -13,7 +13,6 @@ internal static class OutdatedPrimary
     public static VerdictDescriptor Descriptor { get; } =
         new("outdated-primary", Severity.Critical, Detect)
         {
-            FiresAfter = TimeSpan.Zero,
             Title = (verdict, name) =>
                 verdict.SubKind is SubKind.Empty
                     ? VerdictTitles.OfSubjects("may be empty", "may be empty")(verdict, name)

@@ -16,7 +16,6 @@ internal static class PrimaryUnreachable
     public static VerdictDescriptor Descriptor { get; } =
         new("primary-unreachable", Severity.Warning, Detect)
         {
-            FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.OfSubjects("is unreachable", "are unreachable"),
             NextStep = verdict =>
                 verdict.Has(CauseCode.AddressLeadsTo)

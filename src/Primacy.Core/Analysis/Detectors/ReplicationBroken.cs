@@ -11,7 +11,6 @@ internal static class ReplicationBroken
     public static VerdictDescriptor Descriptor { get; } =
         new("replication-broken", Severity.Warning, Detect)
         {
-            FiresAfter = TimeSpan.FromSeconds(30),
             Title = VerdictTitles.OfSubjects("does not replicate", "do not replicate"),
             NextStep = verdict =>
                 verdict.Causes.Count > 0

@@ -13,8 +13,6 @@ internal static class RouterUnavailable
     public static VerdictDescriptor Descriptor { get; } =
         new("router-unavailable", Severity.Warning, Detect)
         {
-            // A restart of pgpool takes a few seconds.
-            FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("pgpool accepts no clients"),
             NextStep = _ => Remedy,
         };

@@ -13,8 +13,6 @@ internal static class StandbyOnLosingBranch
     public static VerdictDescriptor Descriptor { get; } =
         new("standby-on-losing-branch", Severity.Critical, Detect)
         {
-            // A rebuilt server is cleared after its timeline history was read, which takes a moment.
-            FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.OfSubjects("has diverged", "have diverged"),
             NextStep = _ =>
                 "Save the standby's rows with 'primacy divergence CLUSTER --export DIR', and only then rebuild it.",

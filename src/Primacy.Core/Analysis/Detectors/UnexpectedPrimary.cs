@@ -10,8 +10,6 @@ internal static class UnexpectedPrimary
     public static VerdictDescriptor Descriptor { get; } =
         new("unexpected-primary", Severity.Critical, Detect)
         {
-            // HA managers change their configuration first when two sites swap their roles.
-            FiresAfter = TimeSpan.FromSeconds(30),
             Title = (verdict, _) => IsBetweenSites(verdict) ? "two sites accept writes" : "unexpected-primary",
             NextStep = verdict =>
                 IsBetweenSites(verdict)

@@ -15,8 +15,6 @@ internal static class WritesBlocked
     public static VerdictDescriptor Descriptor { get; } =
         new("writes-blocked", Severity.Critical, Detect)
         {
-            // Connections are counted every few seconds.
-            FiresAfter = TimeSpan.FromSeconds(15),
             Title = (verdict, name) =>
                 IsUnused(verdict) ? $"no commit on {name(verdict.Subjects[0])} yet" : "writes-blocked",
             NextStep = verdict =>

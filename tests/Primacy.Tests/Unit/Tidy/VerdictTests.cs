@@ -22,9 +22,9 @@ public sealed class VerdictTests
     [MemberData(nameof(Slugs))]
     public void Verdict_FiresExactlyIfItIsAFault(string slug)
     {
-        var descriptor = VerdictCodes.FromSlug(slug)!.Value.Descriptor;
+        var code = VerdictCodes.FromSlug(slug)!.Value;
 
-        Assert.Equal(descriptor.Severity >= Severity.Warning, descriptor.FiresAfter is not null);
+        Assert.Equal(code.Severity >= Severity.Warning, Delays.Of(code) is not null);
     }
 
     /// <summary>A split inhibits the verdicts after it, and every fault excludes health.</summary>
