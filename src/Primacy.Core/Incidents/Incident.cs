@@ -157,6 +157,8 @@ internal sealed record IncidentEvent(IncidentEventKind Kind, DateTimeOffset At, 
     /// <summary>True if its notification waits for <see cref="Delays.Update"/>.</summary>
     public bool IsDelayed { get; init; }
 
+    public TimeSpan Delay => IsDelayed ? Delays.Update : TimeSpan.Zero;
+
     /// <summary>True if receivers are notified. A failover is notified once, even if its record changes.</summary>
     public bool IsNotified =>
         Kind is IncidentEventKind.Fired or IncidentEventKind.Resolved

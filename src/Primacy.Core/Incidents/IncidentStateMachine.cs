@@ -1,5 +1,4 @@
 using Primacy.Analysis;
-using Primacy.Analysis.Detectors;
 
 namespace Primacy.Incidents;
 
@@ -82,29 +81,12 @@ internal static class IncidentStateMachine
         var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
-        // The first cause tells the operator what to do. Later ones come and go with the answers of a manager.
-        var hadCause = firing.HadCause || HasCause(firing.Verdict);
-        // The advice for a proven split is to stay on the old primary, which is wrong once the clients have left it.
-        if (hadCause && verdict.Has(CauseCode.AddressHasLeft))
-            return (seen with { Verdict = verdict, HadCause = false }, IncidentEventKind.Changed);
-        if (hadCause && !HasCause(verdict))
-            seen = seen with { HadCause = true };
-        if (verdict.Code is VerdictCode.ReplicationBroken && verdict.Subjects.Count < MostSubjectsOf(firing))
-            seen = seen with { MostSubjects = MostSubjectsOf(firing) };
-        if (!IsRelevantChange(firing, verdict) && (hadCause || !HasCause(verdict)))
-            return (seen with { Verdict = verdict }, null);
-        return isInhibited ? (seen, null) : (seen with { Verdict = verdict }, IncidentEventKind.Changed);
+        var (told, digest) = (Told.Of(firing), new Digest(seen with { Verdict = verdict }));
+        var isNews = Paging.Decide(told, digest) is not null;
+        if (isNews && isInhibited)
+            return (seen, null);
+        return (told.Remember(seen with { Verdict = verdict }), isNews ? IncidentEventKind.Changed : null);
     }
-
-    static bool HasCause(Verdict verdict) =>
-        verdict.Code switch
-        {
-            VerdictCode.NoPrimary => NoPrimary.HasCause(verdict),
-            VerdictCode.WritesBlocked => WritesBlocked.HasCause(verdict),
-            VerdictCode.ReplicationBroken => verdict.Causes.Count > 0,
-            VerdictCode.IsolatedPrimarySuspected => verdict.IsSplitAtAddress,
-            _ => false,
-        };
 
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>
         new()
@@ -131,45 +113,4 @@ internal static class IncidentStateMachine
             Phase = IncidentPhase.Resolved,
             ResolvedAt = now,
         };
-
-    /// <summary>
-    /// Checks for changes that affect what the operator does next: conflicting primaries, recommendation, the first
-    /// data that would be lost, and proof of a cause that was only likely before. Growing numbers do not matter, nor
-    /// WAL without client transactions, nor members that come and go, unless more of them than ever lack replication.
-    /// </summary>
-    static bool IsRelevantChange(Incident firing, Verdict after) =>
-        after.Code switch
-        {
-            VerdictCode.Blind => false,
-            VerdictCode.ReplicationBroken => after.Subjects.Count > MostSubjectsOf(firing),
-            _ => IsDifferent(firing.Verdict, after),
-        };
-
-    static int MostSubjectsOf(Incident firing) => Math.Max(firing.MostSubjects, firing.Verdict.Subjects.Count);
-
-    static bool IsDifferent(Verdict before, Verdict after) =>
-        before.Subjects != after.Subjects
-        || before.Primaries != after.Primaries
-        || (IsLeaking(after) && !IsLeaking(before))
-        // An operator's choice is notified as the progress of its repair.
-        || (after.Recommendation is not { Basis: RecommendationBasis.Chosen } && IsAdviceDifferent(before, after));
-
-    static bool IsAdviceDifferent(Verdict before, Verdict after) =>
-        before.Recommendation?.Favourite != after.Recommendation?.Favourite
-        || (before.Recommendation is { IsPending: true } && after.Recommendation is { IsPending: false })
-        || (
-            before.Recommendation is PrimaryRecommendation.Undecidable
-            && after.Recommendation is PrimaryRecommendation.Keep
-        )
-        || (after.Split is { IsProven: true } && before.Split is { IsProven: false })
-        || IsLossDifferent(before, after);
-
-    static bool IsLeaking(Verdict verdict) => verdict.Split?.Sides.Any(side => side.IsLeaking) is true;
-
-    static bool IsLossDifferent(Verdict before, Verdict after) =>
-        after.Recommendation is not { LosesNothing: true }
-        && (
-            before.Recommendation is { LosesNothing: true }
-            || !before.Divergences.Select(d => d.State).SequenceEqual(after.Divergences.Select(d => d.State))
-        );
 }

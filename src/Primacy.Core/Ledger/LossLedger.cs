@@ -176,7 +176,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             if (
                 incident.Phase is IncidentPhase.Pending
                 && !branches.IsLive(loss)
-                && LossNews.IsDue(incident, loss, Now)
+                && LossWaits.IsDue(incident, loss, Now)
             )
                 ledger = ledger.Put(
                     incident with
@@ -187,7 +187,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                     },
                     IncidentEventKind.Fired
                 );
-            else if (loss.HasUnsentNews && !LossNews.IsUpdateHeld(incident, loss, Now))
+            else if (loss.HasUnsentNews && !LossWaits.IsUpdateHeld(incident, loss, Now))
                 ledger = ledger.Store(incident, loss);
         }
         return ledger;
@@ -320,10 +320,14 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     LossLedger Store(Incident open, Loss loss)
     {
         var isFiring = open.Phase is IncidentPhase.Firing;
-        var hasNews = isFiring && loss.Outcome is null && LossNews.HasNews(open, loss);
-        var isHeld = hasNews && LossNews.IsUpdateHeld(open, loss, Now);
-        loss = loss with { HasUnsentNews = isHeld };
         var verdict = LossDescription.VerdictOf(loss);
+        var digest = new Digest(open with { Loss = loss, Verdict = verdict });
+        var hasNews =
+            isFiring
+            && loss.Outcome is null
+            && (loss.HasUnsentNews || Paging.Decide(Told.Of(open), digest) is not null);
+        var isHeld = hasNews && LossWaits.IsUpdateHeld(open, loss, Now);
+        loss = loss with { HasUnsentNews = isHeld };
         // Receivers identify an alert by its labels, so it ends with the severity that they know, and never drops.
         if (isFiring && (loss.Outcome is not null || isHeld || !open.Verdict.IsUnconfirmed))
             verdict = verdict with { IsUnconfirmed = open.Verdict.IsUnconfirmed };

@@ -1,4 +1,3 @@
-using Primacy.Analysis;
 using Primacy.Incidents;
 
 namespace Primacy.Muting;
@@ -26,7 +25,7 @@ internal sealed record Acknowledgement
     public bool Covers(Incident incident) =>
         IsOf(incident)
         && incident.Loss?.IsCertain == Incident.Loss?.IsCertain
-        && !VerdictEscalation.IsWorse(Incident.Verdict, incident.Verdict);
+        && !Paging.IsWorse(Told.Of(Incident), new(incident));
 
     /// <summary>
     /// Checks whether the acknowledgement belongs to the incident. Replicas use different keys for the same incident,
@@ -48,31 +47,4 @@ internal sealed record Acknowledgement
             errors.Add($"The incident {Incident.Key} is already resolved and cannot be acknowledged.");
         return errors.ToEquatableArray();
     }
-}
-
-/// <summary>
-/// Compares a verdict with an earlier one that a user has acknowledged. More data of the same kind is not an
-/// escalation.
-/// </summary>
-internal static class VerdictEscalation
-{
-    public static bool IsWorse(Verdict known, Verdict now) =>
-        now.Code != known.Code
-        || now.Severity > known.Severity
-        || now.Primaries.Except(known.Primaries).Any()
-        || now.Subjects.Except(known.Subjects).Any()
-        || HasMoreToLose(known, now)
-        || HasOtherRecommendation(known.Recommendation, now.Recommendation);
-
-    public static bool HasMoreToLose(Verdict known, Verdict now) =>
-        now.Recommendation is not { LosesNothing: true }
-        && (known.Recommendation is { LosesNothing: true } || CountDiverged(now) > CountDiverged(known));
-
-    static int CountDiverged(Verdict verdict) =>
-        verdict.Divergences.Count(pair => pair.State is DivergenceState.Diverged);
-
-    /// <summary>A changed recommendation matters: following the old one would destroy the data to keep.</summary>
-    static bool HasOtherRecommendation(PrimaryRecommendation? known, PrimaryRecommendation? now) =>
-        known is PrimaryRecommendation.Keep { Instance: var kept }
-        && (now as PrimaryRecommendation.Keep)?.Instance != kept;
 }

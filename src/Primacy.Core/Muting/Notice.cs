@@ -1,6 +1,5 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Topology;
 
 namespace Primacy.Muting;
 
@@ -29,15 +28,11 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
     public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent)
     {
         List<Notice> notices = [];
-        Earlier? earlier = null;
+        Told? told = null;
         foreach (var one in sent)
         {
-            notices.Add(new(one, ReasonOf(one, earlier)));
-            earlier = new(
-                one,
-                [.. (earlier?.Subjects ?? []).Union(one.Verdict.Subjects)],
-                IsCompared(one.Verdict) ? one.Verdict : earlier?.LastCompared
-            );
+            notices.Add(new(one, Paging.Decide(told, new(one)) ?? NoticeReason.Progress));
+            told = told?.And(new(one)) ?? Told.Of(one);
         }
         return [.. notices];
     }
@@ -58,94 +53,4 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         static bool Replaces(RepairProgress? report) =>
             report is { Phase: RepairPhase.Announced or RepairPhase.Lifted } || report?.NeedsPerson() is true;
     }
-
-    static NoticeReason ReasonOf(Incident now, Earlier? earlier)
-    {
-        if (earlier is not { Last: var told } || now.Verdict.Severity > told.Verdict.Severity)
-            return NoticeReason.Alert;
-        if (NeedsPerson(told, now))
-            return NoticeReason.ActionNeeded;
-        if (IsWorse(earlier, now))
-            return NoticeReason.Worse;
-        if (now.Repair is { Phase: RepairPhase.Announced })
-            return NoticeReason.Veto;
-        return HasNewAdvice(told.Verdict, now.Verdict) ? NoticeReason.Advice : NoticeReason.Progress;
-    }
-
-    static bool NeedsPerson(Incident told, Incident now) =>
-        (now.Repair?.NeedsPerson() is true && now.Repair != told.Repair)
-        || (now.Loss is { Copies.Failure: not null } && told.Loss is { Copies.Failure: null });
-
-    static bool IsWorse(Earlier earlier, Incident now)
-    {
-        var told = earlier.Last;
-        if (now.Loss is { } loss)
-            return loss.MissingBeyondMerges > 0 && told.Loss is { MissingBeyondMerges: 0 };
-        // A member that leaves and returns is not a further one.
-        var known = told.Verdict with
-        {
-            Subjects = earlier.Subjects,
-        };
-        // Writes already fail, whichever members come and go meanwhile.
-        return !now.Verdict.IsOutage
-            && (
-                SplitNews.HasChangedSides(known, now.Verdict)
-                || CurrentAdvice.IsWithdrawn(told.Verdict, now.Verdict)
-                || IsOpenAgain(told, now)
-                || HasMoreToLose(earlier.LastCompared, now.Verdict)
-            );
-    }
-
-    /// <summary>
-    /// Compares with the last finished comparison. The first result for an unknown risk is not worse.
-    /// </summary>
-    static bool HasMoreToLose(Verdict? known, Verdict now) =>
-        IsCompared(now)
-        && known is not null
-        && (
-            known.Recommendation is { LosesNothing: true }
-            || known.Divergences.All(pair => pair.State is not DivergenceState.Unknown)
-        )
-        && VerdictEscalation.HasMoreToLose(known, now);
-
-    static bool IsCompared(Verdict verdict) => verdict is { Split: not null, Recommendation.IsPending: false };
-
-    /// <summary>The verdict in the report of a lifted fence is from the poll before, and still shows it.</summary>
-    static bool IsOpenAgain(Incident told, Incident now) =>
-        now is { IsFiringSplit: true, Repair.Phase: RepairPhase.Lifted }
-        || (
-            now.Verdict.Split is not null && IncidentStatus.Of(told).IsContained && !IncidentStatus.Of(now).IsContained
-        );
-
-    static bool HasNewAdvice(Verdict told, Verdict now) =>
-        now.Recommendation is { IsPending: false } advice
-            ? told.Recommendation is null or { IsPending: true }
-                || (advice is PrimaryRecommendation.Keep && told.Recommendation is not PrimaryRecommendation.Keep)
-            : now.IsSplitAtAddress != told.IsSplitAtAddress
-                || (now.Has(CauseCode.SilentPrimaryReplaced) && !told.Has(CauseCode.SilentPrimaryReplaced));
-
-    /// <summary>The notifications that a receiver has had so far.</summary>
-    /// <param name="Subjects">The members that any of them was about.</param>
-    /// <param name="LastCompared">The last split among them whose comparison had finished; null if none.</param>
-    sealed record Earlier(Incident Last, EquatableArray<InstanceId> Subjects, Verdict? LastCompared);
-}
-
-/// <summary>The reasons for a notification. Those of urgent ones are part of the names of alerts.</summary>
-internal enum NoticeReason
-{
-    /// <summary>The receiver has not had this incident yet, or only as a warning.</summary>
-    Alert,
-
-    /// <summary>Primacy takes no further step by itself.</summary>
-    ActionNeeded,
-
-    /// <summary>More servers or more data are at risk, or earlier advice no longer holds.</summary>
-    Worse,
-
-    /// <summary>An automatic repair is about to start.</summary>
-    Veto,
-
-    /// <summary>The primary to keep or to stop is known or has changed, or a person has to choose it.</summary>
-    Advice,
-    Progress,
 }

@@ -70,7 +70,7 @@ internal sealed partial class LossRegistry(
     /// <summary>Returns the known losses of a cluster whose alerts wait for a fetch.</summary>
     public EquatableArray<Incident> HeldOf(string cluster) =>
         Of(cluster) is { Count: > 0 } all
-            ? [.. all.Where(one => LossNews.IsAlertHeld(one, time.GetUtcNow()))]
+            ? [.. all.Where(one => LossWaits.IsAlertHeld(one, time.GetUtcNow()))]
             : default;
 
     /// <summary>Returns the newest catch-ups of a cluster. The entry of their failover stores them.</summary>

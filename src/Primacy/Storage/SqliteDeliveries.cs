@@ -242,7 +242,7 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         DateTimeOffset now
     )
     {
-        if (!SplitNews.AppliesTo(change) || change.Incident.Repair is not { Phase: RepairPhase.Fenced })
+        if (!SplitUpdates.AppliesTo(change) || change.Incident.Repair is not { Phase: RepairPhase.Fenced })
             return false;
         var waiting = connection.Query(
             $"""
@@ -252,9 +252,9 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             """,
             row => (Id: row.GetInt64(0), Split: StoredIncident.Read(row.GetString(1)))
         );
-        if (waiting is not [var (id, split)] || !SplitNews.Completes(change, split))
+        if (waiting is not [var (id, split)] || !SplitUpdates.Completes(change, split))
             return false;
-        var due = change.IsDelayed ? now + Delays.Update : now;
+        var due = now + change.Delay;
         connection.Execute(
             $"UPDATE delivery SET event = {eventId}, created_at = {now}, next_attempt = {due} WHERE id = {id}"
         );
@@ -269,8 +269,8 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         DateTimeOffset now
     )
     {
-        var due = change.IsDelayed ? now + Delays.Update : now;
-        if (!SplitNews.AppliesTo(change))
+        var due = now + change.Delay;
+        if (!SplitUpdates.AppliesTo(change))
             return due;
         var split = change.Incident;
         try
@@ -283,10 +283,8 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
                 """,
                 row => (Split: StoredIncident.Read(row.GetString(0)), IsWaiting: row.GetBoolean(1))
             );
-            var told = earlier.Where(one => !one.IsWaiting).Select(one => one.Split).FirstOrDefault();
-            if (told is not null && SplitNews.IsCorrection(split, told))
-                return now;
-            return SplitNews.IsNews(split, [.. earlier.Select(one => one.Split).Reverse()]) ? due : null;
+            var sent = earlier.Where(one => !one.IsWaiting).Select(one => one.Split).FirstOrDefault();
+            return now + SplitUpdates.FindDelay(change, earlier.Select(one => one.Split).Reverse(), sent);
         }
         catch (Exception fault) when (fault is JsonException or FormatException)
         {

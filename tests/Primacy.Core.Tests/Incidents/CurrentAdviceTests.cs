@@ -70,8 +70,9 @@ public sealed class CurrentAdviceTests
         Assert.Empty(Changes());
         var restored = Assert.Single(Changes(Kept));
 
-        Assert.True(SplitNews.IsCorrection(correction, _report.Incident));
-        Assert.True(SplitNews.IsNews(restored, [_report.Incident, correction]));
+        IncidentEvent delayed = new(IncidentEventKind.Changed, _cluster.Now, correction) { IsDelayed = true };
+        Assert.Equal(TimeSpan.Zero, SplitUpdates.FindDelay(delayed, [_report.Incident], _report.Incident));
+        Assert.NotNull(Paging.Decide(Told.Of([_report.Incident, correction]), new(restored)));
     }
 
     [Theory]

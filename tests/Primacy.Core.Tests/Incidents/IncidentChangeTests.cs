@@ -1,5 +1,4 @@
 using Primacy.Analysis;
-using Primacy.Muting;
 using Primacy.Topology;
 using Xunit;
 
@@ -83,14 +82,15 @@ public sealed class IncidentChangeTests
         var sent = IncidentStateMachine.Step(null, "orders", new Detection.Present(known), default, Noon, new()).Next!;
         var finding = known with { Primaries = [new("b")] };
 
-        Assert.True(SplitNews.IsNews(sent with { Verdict = finding }, [sent]));
+        Assert.NotNull(Paging.Decide(Told.Of(sent), new(sent with { Verdict = finding })));
         Assert.False(IsSentThird(finding));
         Assert.True(IsSentThird(Split));
         Assert.True(IsSentThird(known with { Recommendation = Keep(RecommendationBasis.Majority) }));
         Assert.True(IsSentThird(known with { Recommendation = new PrimaryRecommendation.Keep(new("a"), "of a rule") }));
         Assert.True(IsSentThird(known with { Subjects = [new("a"), new("b"), new("c")] }));
 
-        bool IsSentThird(Verdict verdict) => SplitNews.IsNews(sent with { Verdict = verdict }, [sent, sent]);
+        bool IsSentThird(Verdict verdict) =>
+            Paging.Decide(Told.Of([sent, sent]), new(sent with { Verdict = verdict })) is not null;
     }
 
     static PrimaryRecommendation.Keep Keep(RecommendationBasis basis) => new(new("b"), "of a rule") { Basis = basis };

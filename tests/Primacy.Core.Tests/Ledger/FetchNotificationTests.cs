@@ -41,7 +41,7 @@ public sealed class FetchNotificationTests
         Wait(28);
         Fetch();
         Wait(10);
-        Assert.True(LossNews.IsAlertHeld(Newest, _cluster.Now));
+        Assert.True(LossWaits.IsAlertHeld(Newest, _cluster.Now));
 
         Decode(6);
 

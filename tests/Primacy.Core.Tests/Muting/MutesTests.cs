@@ -59,7 +59,7 @@ public sealed class MutesTests
         {
             var incident = Firing(Split) with { Verdict = worse };
 
-            Assert.True(VerdictEscalation.IsWorse(Split, worse), change);
+            Assert.True(IsWorse(Split, worse), change);
             Assert.True(mutes.ActiveFor(incident) is null, change);
             // A silence mutes every matching incident, however severe.
             Assert.True(silenced.ActiveFor(incident) is not null, change);
@@ -90,10 +90,10 @@ public sealed class MutesTests
             },
         ];
         foreach (var verdict in same)
-            Assert.False(VerdictEscalation.IsWorse(Split, verdict));
+            Assert.False(IsWorse(Split, verdict));
         var undecided = Split with { Recommendation = new PrimaryRecommendation.Undecidable("no majority") };
-        Assert.False(VerdictEscalation.IsWorse(undecided, Split));
-        Assert.True(VerdictEscalation.IsWorse(Split with { IsUnconfirmed = true }, Split));
+        Assert.False(IsWorse(undecided, Split));
+        Assert.True(IsWorse(Split with { IsUnconfirmed = true }, Split));
     }
 
     [Fact]
@@ -101,13 +101,11 @@ public sealed class MutesTests
     {
         var harmless = Split with { Divergences = [], Recommendation = Keep(RecommendationBasis.NothingLost) };
 
-        Assert.False(
-            VerdictEscalation.IsWorse(harmless, harmless with { Divergences = [Apart(DivergenceState.Diverged)] })
-        );
-        Assert.True(
-            VerdictEscalation.IsWorse(harmless, harmless with { Recommendation = Keep(RecommendationBasis.Majority) })
-        );
+        Assert.False(IsWorse(harmless, harmless with { Divergences = [Apart(DivergenceState.Diverged)] }));
+        Assert.True(IsWorse(harmless, harmless with { Recommendation = Keep(RecommendationBasis.Majority) }));
     }
+
+    static bool IsWorse(Verdict known, Verdict now) => !Acknowledged(known).Covers(Firing(now));
 
     static PrimaryRecommendation.Keep Keep(RecommendationBasis basis) => new(new("a"), "a rule") { Basis = basis };
 
