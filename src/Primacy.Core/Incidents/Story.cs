@@ -10,7 +10,7 @@ namespace Primacy.Incidents;
 /// writable primary, are never held back.
 /// </summary>
 /// <param name="settlingSince">The result of <see cref="SettlingSince"/>.</param>
-internal sealed class Story(
+internal sealed partial class Story(
     ClusterView view,
     Assessment assessment,
     DateTimeOffset? settlingSince,
@@ -21,15 +21,6 @@ internal sealed class Story(
     public EquatableArray<Incident> Before { get; init; }
 
     bool IsSettling => settlingSince is not null;
-
-    bool LacksPrimary =>
-        assessment.Of(VerdictCode.NoPrimary) is Detection.Present
-        || assessment.Of(VerdictCode.PrimaryUnreachable) is Detection.Present;
-
-    /// <summary>Standbys keep the connection to a host that has died, so its failover begins with silence.</summary>
-    bool AwaitsFailover =>
-        view.Evidence.ManagerReports.Count > 0
-        && view.UnreachablePrimaries.Any(one => IsRecent(one.LastKnown!.SeenAt, view));
 
     /// <summary>
     /// Returns the last time at which a member was promoted, several primaries answered, or an alert about a second
@@ -83,14 +74,6 @@ internal sealed class Story(
                 Verdict = NoPrimary.AfterPromotion(incident.Verdict, suspicion),
             }
             : null;
-
-    /// <summary>Checks whether a finding is a consequence of the event, and must not be notified by itself.</summary>
-    /// <param name="open">The incidents of more important findings.</param>
-    public bool Covers(Verdict finding, List<Incident> open) =>
-        open.Find(one => one.IsFiringSplit) is { } split
-            ? FollowsFromSplit(finding, split.Verdict)
-            : !policy.HasConfiguredDuration(finding.Code)
-                && (FollowsFromFailover(finding) || RepeatsOutage(finding, open) || RepeatsDivergence(finding, open));
 
     /// <summary>
     /// Returns the detection that continues an incident. A detector stops reporting a member when the cluster around it
@@ -158,69 +141,6 @@ internal sealed class Story(
     }
 
     static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < Delays.Settling;
-
-    /// <summary>A warning about silent members or about a router adds nothing to the alert that writes fail.</summary>
-    static bool RepeatsOutage(Verdict finding, List<Incident> open) =>
-        finding.Code switch
-        {
-            VerdictCode.Blind or VerdictCode.PrimaryUnreachable => open.Exists(one =>
-                one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing }
-            ),
-            VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable => open.Exists(one =>
-                one.Verdict.Has(CauseCode.AddressFails)
-            ),
-            _ => false,
-        };
-
-    /// <summary>Checks whether a failing address may only be following a primary that has just appeared.</summary>
-    bool AwaitsRouter() =>
-        view.Primaries is [var primary]
-        && view.At - AddressStatus.AppearedAt(primary) < Delays.Restart
-        && !AddressFaults.FindBroken(view).Any(one => view.At - one.Report.FailingSince >= Delays.RouterMax);
-
-    /// <summary>A standby on the losing branch cannot replicate, and its own alert names the remedy.</summary>
-    bool RepeatsDivergence(Verdict finding, List<Incident> open) =>
-        finding.Code is VerdictCode.ReplicationBroken
-        && assessment.Of(VerdictCode.StandbyOnLosingBranch) is Detection.Present diverged
-        && finding.Subjects.All(diverged.Verdict.Subjects.Contains)
-        && open.Exists(one => one is { Code: VerdictCode.StandbyOnLosingBranch, Phase: IncidentPhase.Firing });
-
-    bool FollowsFromFailover(Verdict finding) =>
-        finding.Code switch
-        {
-            VerdictCode.PrimaryUnreachable => AwaitsFailover,
-            VerdictCode.WritesBlocked => finding.IsBlockedAtAddress && AwaitsRouter(),
-            VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable or VerdictCode.ReplicationBroken => IsSettling
-                || LacksPrimary,
-            // A standby that streams looks healthy, so no manager will rewind it.
-            VerdictCode.StandbyOnLosingBranch => IsSettling
-                && !finding.Subjects.Any(one => IsStreaming(one) || StaysFenced(one)),
-            // A host that reboots refuses connections before it is silent.
-            VerdictCode.IsolatedPrimarySuspected => IsSettling
-                && !finding.IsSplitAtAddress
-                && (KeepsOpen(VerdictCode.NoPrimary) || finding.Subjects.All(WasSeenStopped)),
-            _ => false,
-        };
-
-    /// <summary>A split with a silent primary can stay open for days, and must not hide other members then.</summary>
-    bool FollowsFromSplit(Verdict finding, Verdict split)
-    {
-        var isAboutItsPrimaries = finding.Subjects.All(split.Primaries.Contains);
-        return finding.Code switch
-        {
-            VerdictCode.ManagerDisagrees or VerdictCode.StandbyOnLosingBranch or VerdictCode.OutdatedPrimary => true,
-            VerdictCode.IsolatedPrimarySuspected => isAboutItsPrimaries,
-            VerdictCode.ReplicationBroken => isAboutItsPrimaries || IsSettling,
-            VerdictCode.PrimaryUnreachable or VerdictCode.Blind or VerdictCode.RouterUnavailable => IsSettling,
-            _ => false,
-        };
-    }
-
-    bool IsStreaming(InstanceId member) => view[member] is { State.Upstream.IsStreaming: true };
-
-    /// <summary>An operator that only rewinds primaries keeps sending readers to such a standby.</summary>
-    bool StaysFenced(InstanceId member) =>
-        ReplayedFence.IsOn(view[member]) && ReplayedFence.FindRebuildCommand(view, member) is not null;
 
     bool IsNamedByOutage(InstanceId member) =>
         Before.Any(one =>
