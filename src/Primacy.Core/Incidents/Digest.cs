@@ -61,7 +61,7 @@ internal sealed class Digest(Incident incident)
             _ => Verdict.IsSplitAtAddress,
         };
 
-    /// <summary>The advice for a proven split is to stay on the old primary, which is wrong once clients leave.</summary>
+    /// <summary>The advice to stay on a cut-off primary is wrong once the clients have left it.</summary>
     public bool RefutesCause => Verdict.Has(CauseCode.AddressHasLeft);
 
     public bool IsSplitAtAddress => Verdict.IsSplitAtAddress;

@@ -81,11 +81,11 @@ internal static class IncidentStateMachine
         var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
-        var (told, digest) = (Told.Of(firing), new Digest(seen with { Verdict = verdict }));
-        var isNews = Paging.Decide(told, digest) is not null;
+        var (told, next) = (Told.Of(firing), seen with { Verdict = verdict });
+        var isNews = PagingPolicy.Decide(told, next) is not null;
         if (isNews && isInhibited)
             return (seen, null);
-        return (told.Remember(seen with { Verdict = verdict }), isNews ? IncidentEventKind.Changed : null);
+        return (told.Remember(next), isNews ? IncidentEventKind.Changed : null);
     }
 
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>

@@ -9,7 +9,7 @@ internal sealed record Told(Digest Last)
 {
     public int Count { get; private init; }
 
-    /// <summary>The servers that any notification was about. One that leaves and returns is not a further one.</summary>
+    /// <summary>The servers in any notification. One that leaves and returns is not a further one.</summary>
     public EquatableArray<InstanceId> Endangered { get; private init; }
 
     /// <summary>The most subjects in one notification.</summary>
@@ -27,7 +27,7 @@ internal sealed record Told(Digest Last)
     /// <summary>True if a repair has begun, and its fence holds.</summary>
     public bool IsFenced => LastRepair is { Phase: not RepairPhase.Lifted } && Last.IsContained;
 
-    /// <summary>Returns what the journal knows of an incident. It keeps a summary of the earlier events in it.</summary>
+    /// <summary>Returns what the journal knows. An incident keeps a summary of its earlier events.</summary>
     public static Told Of(Incident incident)
     {
         var digest = new Digest(incident);

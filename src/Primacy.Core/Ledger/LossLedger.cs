@@ -321,11 +321,11 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     {
         var isFiring = open.Phase is IncidentPhase.Firing;
         var verdict = LossDescription.VerdictOf(loss);
-        var digest = new Digest(open with { Loss = loss, Verdict = verdict });
+        var present = open with { Loss = loss, Verdict = verdict };
         var hasNews =
             isFiring
             && loss.Outcome is null
-            && (loss.HasUnsentNews || Paging.Decide(Told.Of(open), digest) is not null);
+            && (loss.HasUnsentNews || PagingPolicy.Decide(Told.Of(open), present) is not null);
         var isHeld = hasNews && LossWaits.IsUpdateHeld(open, loss, Now);
         loss = loss with { HasUnsentNews = isHeld };
         // Receivers identify an alert by its labels, so it ends with the severity that they know, and never drops.

@@ -17,7 +17,7 @@ internal static class SplitUpdates
         // Advice that was sent is taken back at once.
         if (split.LastSeen >= sent?.LastSeen && CurrentAdvice.IsWithdrawn(sent.Verdict, split.Verdict))
             return TimeSpan.Zero;
-        return Paging.Decide(Told.Of(earlier), new(split)) is null ? null : change.Delay;
+        return PagingPolicy.Decide(Told.Of(earlier), split) is null ? null : change.Delay;
     }
 
     /// <summary>Checks whether the report of a fence continues one that waits. A repeated fence does not.</summary>

@@ -1,5 +1,4 @@
 using Primacy.Incidents;
-using Primacy.Muting;
 
 namespace Primacy.Notifications;
 

@@ -72,7 +72,7 @@ public sealed class CurrentAdviceTests
 
         IncidentEvent delayed = new(IncidentEventKind.Changed, _cluster.Now, correction) { IsDelayed = true };
         Assert.Equal(TimeSpan.Zero, SplitUpdates.FindDelay(delayed, [_report.Incident], _report.Incident));
-        Assert.NotNull(Paging.Decide(Told.Of([_report.Incident, correction]), new(restored)));
+        Assert.NotNull(PagingPolicy.Decide(Told.Of([_report.Incident, correction]), restored));
     }
 
     [Theory]

@@ -82,7 +82,7 @@ public sealed class IncidentChangeTests
         var sent = IncidentStateMachine.Step(null, "orders", new Detection.Present(known), default, Noon, new()).Next!;
         var finding = known with { Primaries = [new("b")] };
 
-        Assert.NotNull(Paging.Decide(Told.Of(sent), new(sent with { Verdict = finding })));
+        Assert.NotNull(PagingPolicy.Decide(Told.Of(sent), sent with { Verdict = finding }));
         Assert.False(IsSentThird(finding));
         Assert.True(IsSentThird(Split));
         Assert.True(IsSentThird(known with { Recommendation = Keep(RecommendationBasis.Majority) }));
@@ -90,7 +90,7 @@ public sealed class IncidentChangeTests
         Assert.True(IsSentThird(known with { Subjects = [new("a"), new("b"), new("c")] }));
 
         bool IsSentThird(Verdict verdict) =>
-            Paging.Decide(Told.Of([sent, sent]), new(sent with { Verdict = verdict })) is not null;
+            PagingPolicy.Decide(Told.Of([sent, sent]), sent with { Verdict = verdict }) is not null;
     }
 
     static PrimaryRecommendation.Keep Keep(RecommendationBasis basis) => new(new("b"), "of a rule") { Basis = basis };

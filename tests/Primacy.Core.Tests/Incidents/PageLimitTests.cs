@@ -1,7 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Muting;
 using Xunit;
 
 namespace Primacy.Incidents;

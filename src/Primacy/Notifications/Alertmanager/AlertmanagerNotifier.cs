@@ -4,7 +4,6 @@ using System.Net.Http.Headers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Primacy.Incidents;
-using Primacy.Muting;
 using Primacy.Notifications.Http;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Webhook;

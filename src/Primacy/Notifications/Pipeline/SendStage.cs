@@ -3,7 +3,6 @@ using System.Text.Json;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Monitoring;
-using Primacy.Muting;
 
 namespace Primacy.Notifications.Pipeline;
 

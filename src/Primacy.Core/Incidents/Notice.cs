@@ -1,24 +1,13 @@
 using Primacy.Analysis;
-using Primacy.Incidents;
 
-namespace Primacy.Muting;
+namespace Primacy.Incidents;
 
-/// <summary>
-/// A notification of a firing incident, with the reason why a receiver gets it. An incident pages once, and again only
-/// if it gets worse or needs a person. Any other change is an update, which is delivered, but is not critical.
-/// </summary>
-internal sealed record Notice(Incident Incident, NoticeReason Reason)
+/// <summary>A notification of a firing incident, with the reason why a receiver gets it.</summary>
+/// <param name="IsPage">True if it is critical.</param>
+internal sealed record Notice(Incident Incident, NoticeReason Reason, bool IsPage = false)
 {
     /// <summary>True if it belongs to a critical alert, but is not critical itself.</summary>
-    public bool IsUpdate =>
-        Incident.Verdict.Severity is Severity.Critical
-        && (Reason is NoticeReason.Veto or NoticeReason.Advice or NoticeReason.Progress || AwaitsOnlyRejoin);
-
-    /// <summary>The fence has ended the danger, and the split's own page has already called a person.</summary>
-    bool AwaitsOnlyRejoin =>
-        Reason is NoticeReason.ActionNeeded
-        && Incident.Repair is { Phase: RepairPhase.Declined }
-        && IncidentStatus.Of(Incident).IsContained;
+    public bool IsUpdate => Incident.Verdict.Severity is Severity.Critical && !IsPage;
 
     /// <summary>True if it follows an alert, and a person must see it in time.</summary>
     public bool IsUrgent => Reason is not (NoticeReason.Alert or NoticeReason.Progress);
@@ -31,7 +20,7 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         Told? told = null;
         foreach (var one in sent)
         {
-            notices.Add(new(one, Paging.Decide(told, new(one)) ?? NoticeReason.Progress));
+            notices.Add(PagingPolicy.Decide(told, one) ?? new(one, NoticeReason.Progress));
             told = told?.And(new(one)) ?? Told.Of(one);
         }
         return [.. notices];
@@ -53,4 +42,24 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         static bool Replaces(RepairProgress? report) =>
             report is { Phase: RepairPhase.Announced or RepairPhase.Lifted } || report?.NeedsPerson() is true;
     }
+}
+
+/// <summary>The reasons for a notification. Those of urgent ones are part of the names of alerts.</summary>
+internal enum NoticeReason
+{
+    /// <summary>The receiver has not had this incident yet, or only as a warning.</summary>
+    Alert,
+
+    /// <summary>Primacy takes no further step by itself.</summary>
+    ActionNeeded,
+
+    /// <summary>More servers or more data are at risk, or earlier advice no longer holds.</summary>
+    Worse,
+
+    /// <summary>An automatic repair is about to start.</summary>
+    Veto,
+
+    /// <summary>The primary to keep or to stop is known or has changed, or a person has to choose it.</summary>
+    Advice,
+    Progress,
 }

@@ -7,14 +7,31 @@ namespace Primacy.Incidents;
 /// Decides what is sent about a firing incident, by comparing its digest with what was told before. The journal's
 /// events, the ledger's, each receiver's notifications and acknowledgements all follow from it.
 /// </summary>
-internal static class Paging
+internal static class PagingPolicy
 {
     /// <summary>The alert and one update. With the resolution and three about a loss, a receiver gets six.</summary>
     const int SplitFindingsMax = 2;
 
-    /// <summary>Returns the reason for a notification; null if there is no news.</summary>
+    /// <summary>Returns a page or an update; null if there is no news.</summary>
     /// <param name="told">Null if nothing was told yet.</param>
-    public static NoticeReason? Decide(Told? told, Digest now)
+    public static Notice? Decide(Told? told, Incident incident)
+    {
+        var now = new Digest(incident);
+        return FindReason(told, now) is { } reason
+            ? new(incident, reason, now.Severity is Severity.Critical && CallsPerson(reason, now))
+            : null;
+    }
+
+    /// <summary>An incident pages once, and again only if it gets worse or needs a person.</summary>
+    static bool CallsPerson(NoticeReason reason, Digest now) =>
+        reason switch
+        {
+            // The fence has ended the danger, and the split's own page has already called a person.
+            NoticeReason.ActionNeeded => now is not { Repair.Phase: RepairPhase.Declined, IsContained: true },
+            _ => reason is NoticeReason.Alert or NoticeReason.Worse,
+        };
+
+    static NoticeReason? FindReason(Told? told, Digest now)
     {
         if (told is null || IsOtherAlert(told, now))
             return NoticeReason.Alert;
@@ -157,24 +174,4 @@ internal static class Paging
                 || now.LosesNothing != last.LosesNothing
             );
     }
-}
-
-/// <summary>The reasons for a notification. Those of urgent ones are part of the names of alerts.</summary>
-internal enum NoticeReason
-{
-    /// <summary>The receiver has not had this incident yet, or only as a warning.</summary>
-    Alert,
-
-    /// <summary>Primacy takes no further step by itself.</summary>
-    ActionNeeded,
-
-    /// <summary>More servers or more data are at risk, or earlier advice no longer holds.</summary>
-    Worse,
-
-    /// <summary>An automatic repair is about to start.</summary>
-    Veto,
-
-    /// <summary>The primary to keep or to stop is known or has changed, or a person has to choose it.</summary>
-    Advice,
-    Progress,
 }
