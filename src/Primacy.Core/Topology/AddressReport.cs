@@ -24,6 +24,9 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// <summary>True if the login has got no answer in time. Not stored.</summary>
     public bool HasTimedOut { get; init; }
 
+    /// <summary>True if the login was admitted, and only its statement has timed out. Not stored.</summary>
+    public bool IsQueued { get; init; }
+
     /// <summary>True if it has ever led to a primary, also before a restart of Primacy.</summary>
     public bool HasWorked { get; init; }
 
@@ -115,6 +118,9 @@ internal sealed record ReachedServer(DateTimeOffset StartedAt, bool IsInRecovery
 
     /// <summary>True if its commits wait for synchronous standbys.</summary>
     public bool IsSynchronous { get; init; }
+
+    /// <summary>The host from which it has seen the session come, such as that of a pooler. Not stored.</summary>
+    public string? ClientHost { get; init; }
 }
 
 /// <summary>The way in which Primacy knows of an address.</summary>

@@ -25,6 +25,12 @@ internal sealed record ServerState
     /// <summary>The end of the written WAL on a primary, of the replayed WAL on a standby.</summary>
     public Lsn Lsn { get; init; }
 
+    /// <summary>
+    /// On a primary, a number that grows when a transaction that has written ends. Unlike the WAL, it does not grow by
+    /// checkpoints or a vacuum. It is not stored.
+    /// </summary>
+    public long? EndedTransactions { get; init; }
+
     /// <summary>On a standby, the end of the WAL that was received and flushed.</summary>
     public Lsn? ReceivedLsn { get; init; }
 
@@ -207,6 +213,12 @@ internal sealed record ConnectionUsage(
     DateTimeOffset? CountedAt = null
 )
 {
+    /// <summary>The name of a client that uses a Unix socket.</summary>
+    public const string LocalClient = "local";
+
+    /// <summary>The addresses of all clients; null if there are too many to list. They are not stored.</summary>
+    public EquatableArray<string>? ClientHosts { get; init; }
+
     /// <summary>The <see cref="ClientCommit.Transaction"/> of each waiting session. They are not stored.</summary>
     public EquatableArray<uint> WaitingTransactions { get; init; }
 

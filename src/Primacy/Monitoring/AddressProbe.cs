@@ -26,7 +26,8 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
 
     /// <summary>All names are qualified, because the session has the search_path of its role.</summary>
     const string Question = $"""
-        SELECT pg_catalog.pg_is_in_recovery(), {StartSql}, pg_catalog.current_setting('synchronous_standby_names')
+        SELECT pg_catalog.pg_is_in_recovery(), {StartSql}, pg_catalog.current_setting('synchronous_standby_names'),
+               pg_catalog.host(pg_catalog.inet_client_addr())
         """;
 
     /// <summary>Keeps pgpool from asking a standby.</summary>
@@ -74,6 +75,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             {
                 Error = Describe(error),
                 HasTimedOut = deadline.HasExpired,
+                IsQueued = deadline.HasExpired && session is not null,
                 IsOwnLoginRejected = LoginErrors.IsAboutOwnLogin(error),
                 IsFailureAnswered =
                     error is ServerErrorException
@@ -115,6 +117,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         {
             IsFenced = Restraints.Of(row[2] ?? "") is not Restraint.None,
             IsSynchronous = row[2] is [_, ..],
+            ClientHost = row[3] ?? ConnectionUsage.LocalClient,
         };
     }
 

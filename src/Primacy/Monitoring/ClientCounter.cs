@@ -12,6 +12,9 @@ internal sealed class ClientCounter(TimeProvider time)
 {
     const int EndedWaitsMax = 1024;
 
+    /// <summary>The query lists no more addresses of clients.</summary>
+    const int HostsMax = 32;
+
     /// <summary>A client that cancels its waits sooner still gets its work done.</summary>
     static readonly TimeSpan LongWait = TimeSpan.FromSeconds(1);
 
@@ -24,7 +27,7 @@ internal sealed class ClientCounter(TimeProvider time)
     public ClientUsage Read(ResultRow row)
     {
         var now = time.GetTimestamp();
-        var sessions = ReadSessions(row, 2);
+        var (sessions, hosts) = (ReadWords(row, 2), ReadWords(row, 8));
         NoteEndedWaits(sessions);
         _countedAt = now;
         _waiting = sessions.ToDictionary(session => session, session => _waiting.GetValueOrDefault(session, now));
@@ -33,13 +36,14 @@ internal sealed class ClientCounter(TimeProvider time)
             row.GetInt32(0),
             new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds)
             {
-                ClientAddresses = ReadAddresses(row),
+                ClientAddresses = Describe([.. hosts.Except([ConnectionUsage.LocalClient])]),
+                ClientHosts = hosts.Length < HostsMax ? hosts.ToEquatableArray() : (EquatableArray<string>?)null,
                 WaitingTransactions = [.. _waiting.Keys.Select(ReadTransaction)],
                 EndedWaits = _endedWaits,
                 GuardRefusals = GuardStatement.Parse(row.Text(10)),
                 Guard = GuardSessionName.Parse(row.Text(12)),
             },
-            new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
+            new ProbeSessions(row.GetString(3), [.. ReadWords(row, 4)]),
             ReadManagers(row),
             ReadReplayWait(row.Text(7)),
             // The age is negative after the server's clock was set back.
@@ -80,12 +84,10 @@ internal sealed class ClientCounter(TimeProvider time)
             | (row.GetBoolean(9) ? HaManagers.PgAutoFailover : HaManagers.None);
     }
 
-    static string? ReadAddresses(ResultRow row) =>
-        row.Text(8)?.Split(' ') is { } addresses
-            ? string.Join(", ", addresses.Select((address, index) => index < 3 ? address : "…"))
-            : null;
+    static string? Describe(string[] addresses) =>
+        addresses is [] ? null : string.Join(", ", addresses.Take(4).Select((one, index) => index < 3 ? one : "…"));
 
-    static string[] ReadSessions(ResultRow row, int column) => row.Text(column)?.Split(' ') ?? [];
+    static string[] ReadWords(ResultRow row, int column) => row.Text(column)?.Split(' ') ?? [];
 }
 
 /// <summary>The use of a server by clients and HA managers, and Primacy's own sessions.</summary>

@@ -9,7 +9,11 @@ namespace Primacy.Monitoring;
 /// </summary>
 internal static class PositionQuery
 {
-    const string OfPrimary = "SELECT current_setting('default_transaction_read_only'), pg_current_wal_lsn()";
+    /// <summary>It takes no transaction ID, and reads no statistics.</summary>
+    public const string EndedTransactions = "pg_snapshot_xmax(pg_current_snapshot())::text::int8";
+
+    const string OfPrimary =
+        $"SELECT current_setting('default_transaction_read_only'), pg_current_wal_lsn(), {EndedTransactions}";
 
     const string OfStandby = """
         SELECT pg_is_in_recovery(), pid, status, received_tli,
@@ -25,7 +29,13 @@ internal static class PositionQuery
         earlier.Role is ServerRole.Primary ? ReadPrimary(row, earlier) : ReadStandby(row, earlier);
 
     static ServerPosition? ReadPrimary(ResultRow row, ServerPosition earlier) =>
-        row.Text(0) == earlier.ReadOnlySetting ? earlier with { Lsn = Lsn.Parse(row.GetString(1)) } : null;
+        row.Text(0) == earlier.ReadOnlySetting
+            ? earlier with
+            {
+                Lsn = Lsn.Parse(row.GetString(1)),
+                EndedTransactions = row.GetInt64(2),
+            }
+            : null;
 
     static ServerPosition? ReadStandby(ResultRow row, ServerPosition earlier)
     {

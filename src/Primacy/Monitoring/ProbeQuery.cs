@@ -109,7 +109,8 @@ internal static class ProbeQuery
                sender.replay_lsn,
                sender.reply_time,
                session.datid IS NOT NULL,
-        {Setup}
+        {Setup},
+               {PositionQuery.EndedTransactions}
           FROM pg_control_system() AS control
          CROSS JOIN pg_stat_get_wal_receiver() AS receiver
           LEFT JOIN (pg_stat_get_wal_senders() AS sender
@@ -147,8 +148,8 @@ internal static class ProbeQuery
                CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
                     THEN current_setting('shared_preload_libraries') END,
                max(wait_event_type || ' ' || wait_event) FILTER (WHERE backend_type = 'startup'),
-               array_to_string((array_agg(DISTINCT host(client_addr))
-                                    FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' '),
+               array_to_string((array_agg(DISTINCT COALESCE(host(client_addr), '{ConnectionUsage.LocalClient}'))
+                                    FILTER (WHERE is_application))[1:32], ' '),
                {SessionQueries.HasPgAutoFailover},
                {GuardStatement.Aggregate},
                EXTRACT(EPOCH FROM clock_timestamp() - max(backend_start) FILTER (WHERE is_application))::float8,
@@ -250,5 +251,6 @@ internal static class ProbeQuery
         FailingArchiveFile,
         PrimarySlotName,
         Slots,
+        EndedTransactions,
     }
 }

@@ -18,6 +18,9 @@ internal sealed record ServerPosition(
     /// </summary>
     public string? ReadOnlySetting { get; init; }
 
+    /// <inheritdoc cref="ServerState.EndedTransactions"/>
+    public long? EndedTransactions { get; init; }
+
     public Lsn? Received { get; init; }
 
     public Lsn? RecoveryEnd { get; init; }
@@ -37,6 +40,7 @@ internal sealed record ServerPosition(
             // A waiting receiver keeps its last timeline while replay continues from an archive, perhaps on the next.
             Timeline = details.HasArchive && Receiver.Status is "waiting" ? null : Timeline,
             Lsn = Lsn,
+            EndedTransactions = EndedTransactions,
             IsReadOnly = IsReadOnly,
             ReceivedLsn = Role is ServerRole.Standby ? Received : null,
             ReceiverProcess = Receiver.Process,

@@ -25,6 +25,7 @@ internal static class ServerStateReader
             {
                 Received = received,
                 ReadOnlySetting = Text(row, Column.ReadOnlySetting),
+                EndedTransactions = row.GetInt64((int)Column.EndedTransactions),
                 RecoveryEnd = replayed,
                 LagSeconds = 0,
             };

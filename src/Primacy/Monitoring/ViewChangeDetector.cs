@@ -49,6 +49,7 @@ internal static class ViewChangeDetector
                 != state with
                 {
                     Lsn = before.Lsn,
+                    EndedTransactions = before.EndedTransactions,
                     ReceivedLsn = before.ReceivedLsn,
                     ReceiverProcess = before.ReceiverProcess,
                     Clients = before.Clients,

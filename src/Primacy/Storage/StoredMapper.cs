@@ -135,6 +135,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ConnectionUsage.Rollbacks))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.GuardRefusals))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.Guard))]
+    [MapperIgnoreTarget(nameof(ConnectionUsage.ClientHosts))]
     private static partial ConnectionUsage ToUsage(StoredConnectionUsage stored);
 
     [MapNestedProperties(nameof(Member.Instance))]
@@ -174,6 +175,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ServerState.Setup))]
     [MapperIgnoreTarget(nameof(ServerState.IsFenceChosen))]
     [MapperIgnoreTarget(nameof(ServerState.ReceiverProcess))]
+    [MapperIgnoreTarget(nameof(ServerState.EndedTransactions))]
     private static partial ServerState ToState(StoredServerState stored);
 
     [MapPropertyFromSource(nameof(LastKnownState.Awaits), Use = nameof(ToAwaited))]
@@ -225,7 +227,11 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(AddressReport.FormerPrimary))]
     [MapperIgnoreTarget(nameof(AddressReport.IsAlternating))]
     [MapperIgnoreTarget(nameof(AddressReport.HasTimedOut))]
+    [MapperIgnoreTarget(nameof(AddressReport.IsQueued))]
     private static partial AddressReport ToAddress(StoredAddressReport stored);
+
+    [MapperIgnoreTarget(nameof(ReachedServer.ClientHost))]
+    private static partial ReachedServer ToServer(StoredReachedServer stored);
 
     static IReadOnlyList<StoredAddressReport>? ToStored(EquatableArray<AddressReport> reports) =>
         NullIfEmpty(reports, ToStored);
