@@ -299,7 +299,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Clients cannot write to the primary of {{ $labels.cluster }}.'
+          summary: 'Writes or new sessions fail at the primary of {{ $labels.cluster }}.'
           description: >-
             The primary of {{ $labels.cluster }} is running, but its commits wait for a standby that is gone, it accepts
             no connections, or clients go to a fenced server. Primacy shows the reason and what to do.

@@ -221,7 +221,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: writes-blocked }
             exp_annotations:
-              summary: Clients cannot write to the primary of orders.
+              summary: Writes or new sessions fail at the primary of orders.
               description: >-
                 The primary of orders is running, but its commits wait for a standby that is gone, it accepts no
                 connections, or clients go to a fenced server. Primacy shows the reason and what to do.

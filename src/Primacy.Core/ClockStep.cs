@@ -81,6 +81,7 @@ internal static class ClockStep
                     WritingUntil = last.WritingUntil + step,
                 }
                 : null,
+            Writes = state.Writes?.Shift(step),
             FenceOutage = state.FenceOutage is { } outage ? outage with { Since = outage.Since + step } : null,
             Fences = [.. state.Fences.Select(one => Shift(one, step))],
             ReportedFences = [.. state.ReportedFences.Select(one => one with { At = one.At + step })],

@@ -29,6 +29,9 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// <summary>It is not persisted: without it, an outage is reported from the present answers alone.</summary>
     public LastPrimary? LastPrimary { get; init; }
 
+    /// <summary>It is not persisted, because the next polls show again whether clients write.</summary>
+    public PrimaryWrites? Writes { get; init; }
+
     /// <summary>The fences that repairs have set. They are not persisted, because the incident keeps them.</summary>
     public EquatableArray<ReportedFence> ReportedFences { get; init; }
 
@@ -42,10 +45,10 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     public DateTimeOffset? SettlingSince { get; init; }
 
     /// <summary>
-    /// True if an event has reported that the primary to keep is gone. It is not persisted, because receivers do not
+    /// The primaries of a split that an event has reported as gone. They are not persisted, because receivers do not
     /// get the same advice twice.
     /// </summary>
-    public bool IsKeptGone { get; init; }
+    public EquatableArray<InstanceId> GonePrimaries { get; init; }
 
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);
 }

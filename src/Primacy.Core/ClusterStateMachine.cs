@@ -84,6 +84,7 @@ internal static class ClusterStateMachine
             FastPollingUntil = FastPolling.Until(state, view, now, policy),
             Fences = ObservedFence.Update(state.Fences, view),
             LastPrimary = LastPrimary.Update(state.LastPrimary, view),
+            Writes = PrimaryWrites.Update(state.Writes, view),
             Incidents = ReportedFence.Apply(state.Incidents, state.ReportedFences, view),
         };
         var sites = observations.Sites is { } others

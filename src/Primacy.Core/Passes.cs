@@ -42,6 +42,9 @@ internal static class Passes
         // Marks a fenced primary on which clients still commit, or whose count of commits is out of date.
         // Only a comparison of polls shows whether a fence works.
         (found, poll) => ObservedFence.Apply(found, poll.State.Fences, poll.View),
+        // Says that only new sessions fail at an address, if the primary is written to meanwhile.
+        // Only a comparison of polls shows that.
+        (found, poll) => poll.State.Writes?.Apply(found, poll.Open, poll.View) ?? found,
         // Without an address to ask, warns if clients wrote steadily until the primary changed, and none has since.
         // A new primary that no client reaches looks like an idle one.
         (found, poll) => UnusedPrimary.Apply(found, poll.Open, poll.View),

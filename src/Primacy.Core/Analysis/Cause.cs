@@ -36,6 +36,9 @@ internal enum CauseCode
     /// <summary>no-primary: a standby was promoted since, and these old primaries may still accept writes.</summary>
     SilentPrimaryReplaced,
 
+    /// <summary>This new primary accepts writes, but the application's address does not work yet.</summary>
+    AwaitsAddress,
+
     /// <summary>replication-broken: the upstream has removed WAL that the slot of a standby was to keep.</summary>
     SlotLost,
 
@@ -68,6 +71,12 @@ internal enum CauseCode
 
     /// <summary>An address of the application leads to no primary that accepts writes.</summary>
     AddressFails,
+
+    /// <summary>The primary has been written to since that address began to fail, so only new sessions do.</summary>
+    WritesContinue,
+
+    /// <summary>The pooler at that address serves its clients, and only has no connection left for Primacy.</summary>
+    PoolerBusy,
 
     /// <summary>That address has also worked in between, so that a pause in its failures proves little.</summary>
     AddressIntermittent,

@@ -9,7 +9,7 @@ internal sealed record Verdict
 
     public required VerdictCode Code { get; init; }
 
-    /// <summary>True for a loss or an outage that is merely possible, which is a warning.</summary>
+    /// <summary>True for a loss, an outage or a second primary that is only a warning.</summary>
     public bool IsUnconfirmed { get; init; }
 
     public Severity Severity => IsUnconfirmed ? Severity.Warning : Code.Severity;
@@ -52,8 +52,7 @@ internal sealed record Verdict
     public bool IsSplitAtAddress => Code is VerdictCode.IsolatedPrimarySuspected && Has(CauseCode.AddressLeadsTo);
 
     /// <summary>True if there is evidence that writes fail.</summary>
-    public bool IsOutage =>
-        Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !Has(CauseCode.NoCommitSeen);
+    public bool IsOutage => Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !IsUnconfirmed;
 
     /// <summary>True if writes are blocked because the application's address fails.</summary>
     public bool IsBlockedAtAddress => Code is VerdictCode.WritesBlocked && Has(CauseCode.AddressFails);

@@ -43,13 +43,13 @@ internal static class CurrentAdvice
         return holds && !HasFenceChanged(told, view) ? late : late with { Incident = Replace(told, now, view) };
     }
 
-    /// <summary>Returns an incident for a new event, without the advice to keep a primary that is gone.</summary>
+    /// <summary>Returns an incident for a new event, without the primaries that are gone.</summary>
     public static Incident Of(Incident incident, ClusterView view) =>
-        IsKeptGone(incident.Verdict, view)
+        ListGone(incident.Verdict, view).Count > 0
             ? Replace(incident, WithoutGonePrimaries(incident.Verdict, view), view)
             : incident;
 
-    /// <summary>Adds an event to a step in which the primary to keep has gone, or has come back.</summary>
+    /// <summary>Adds an event to a step in which a primary of a split has gone, or has come back.</summary>
     public static ClusterStep AddCorrection(ClusterStep step)
     {
         var split =
@@ -57,10 +57,10 @@ internal static class CurrentAdvice
         // If the split is ending, its resolution is the correction.
         if (split?.LastSeen < step.View.At)
             return step;
-        var isGone = split is not null && IsKeptGone(split.Verdict, step.View);
-        if (isGone == step.State.IsKeptGone)
+        var gone = split is null ? [] : ListGone(split.Verdict, step.View);
+        if (gone == step.State.GonePrimaries)
             return step;
-        step = step with { State = step.State with { IsKeptGone = isGone } };
+        step = step with { State = step.State with { GonePrimaries = gone } };
         if (split is null || step.Events.Any(one => one.Incident.Key == split.Key))
             return step;
         return step with
@@ -78,6 +78,15 @@ internal static class CurrentAdvice
 
     static IEnumerable<InstanceId> Writers(Verdict split) =>
         (split.Split?.Sides ?? []).Where(side => side.AcceptsWrites).Select(side => side.Instance);
+
+    /// <summary>Returns the kept primary if it is gone, and the others that have become standbys unfenced.</summary>
+    static EquatableArray<InstanceId> ListGone(Verdict verdict, ClusterView view)
+    {
+        if (verdict.Code is not VerdictCode.MultiplePrimaries)
+            return [];
+        var demoted = Writers(verdict).Where(one => view[one]?.State is { Role: ServerRole.Standby });
+        return [.. demoted.Union(IsKeptGone(verdict, view) ? [verdict.Recommendation!.Favourite!.Value] : [])];
+    }
 
     static bool IsKeptGone(Verdict verdict, ClusterView view) =>
         verdict is { Code: VerdictCode.MultiplePrimaries, Recommendation: PrimaryRecommendation.Keep keep }

@@ -69,6 +69,10 @@ internal sealed class Digest(Incident incident)
     /// <summary>True if a standby was promoted beside a primary that may still accept writes.</summary>
     public bool HasSilentRival => Verdict.Has(CauseCode.SilentPrimaryReplaced);
 
+    /// <summary>What it says about the clients, beyond that which its code implies.</summary>
+    public (bool AwaitAddress, bool StillWrite) Clients =>
+        (Verdict.Has(CauseCode.AwaitsAddress), Verdict.Has(CauseCode.WritesContinue));
+
     public RepairProgress? Repair => incident.Repair;
 
     public Loss? Loss => incident.Loss;

@@ -29,6 +29,8 @@ internal sealed record Incident
 
     public bool IsFiringSplit => Code is VerdictCode.MultiplePrimaries && Phase is IncidentPhase.Firing;
 
+    public bool IsOpenPage => Phase is IncidentPhase.Firing && Verdict.Severity is Severity.Critical;
+
     /// <summary>Time at which the condition was first observed.</summary>
     public required DateTimeOffset Since { get; init; }
 
@@ -52,13 +54,22 @@ internal sealed record Incident
     /// <summary>The most members with broken replication at one time, once fewer are left; otherwise 0.</summary>
     public int MostSubjects { get; init; }
 
+    /// <summary>True if a poll has made it critical after it had fired as a warning.</summary>
+    public bool WasWarning { get; init; }
+
+    /// <summary>True if its critical alert replaces a warning.</summary>
+    public bool IsEscalated => WasWarning || Loss is { IsEscalated: true };
+
+    /// <summary>True if another page of its cluster was open when it fired.</summary>
+    public bool FollowsPage { get; init; }
+
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>
     public RepairProgress? Repair { get; init; }
 
     /// <summary>The cluster's other findings at an event, as sentences; null if there were none.</summary>
     public string? OtherFindings { get; init; }
 
-    /// <summary>The only primary at its end; null before that, or if there was none.</summary>
+    /// <summary>The primary in use at its end; null before that, or if there was none.</summary>
     public InstanceId? Kept { get; init; }
 
     /// <summary>The transactions of a split that merges have applied or left out for good before its end.</summary>
@@ -86,13 +97,24 @@ internal sealed record Incident
     public Incident WithKept(ClusterView view)
     {
         if (view.Primaries is not [var only])
-            return this;
+            return this is { Phase: IncidentPhase.Resolved, Verdict.IsOutage: true } ? WithPrimaryInUse(view) : this;
         var isKept = Verdict.Split is not null
             ? Verdict.Subjects.Contains(only.Id)
             : this is { Phase: IncidentPhase.Resolved, FiredAt: not null, Code: not VerdictCode.MultiplePrimaries }
                 && only.State is { IsFenced: false, IsReadOnly: false };
         return isKept ? this with { Kept = only.Id } : this;
     }
+
+    /// <summary>An outage that ends in a split has ended all the same if the application's address works.</summary>
+    Incident WithPrimaryInUse(ClusterView view) =>
+        AddressStatus.OfAll(view).FirstOrDefault(one => one is { State: AddressState.Works, CutOffPrimary: null })
+            is { Member: { } used }
+            ? this with
+            {
+                Kept = used.Id,
+                Verdict = Verdict with { Primaries = [.. view.Primaries.Select(one => one.Id)] },
+            }
+            : this;
 
     /// <summary>
     /// Checks for the first moments of a split, in which its WAL is compared. A fence waits for that, and a server

@@ -81,11 +81,21 @@ internal static class IncidentStateMachine
         var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
-        var (told, next) = (Told.Of(firing), seen with { Verdict = verdict });
-        var isNews = PagingPolicy.Decide(told, next) is not null;
-        if (isNews && isInhibited)
-            return (seen, null);
-        return (told.Remember(next), isNews ? IncidentEventKind.Changed : null);
+        var (next, change) = Restate(seen, verdict);
+        return change is not null && isInhibited ? (seen, null) : (next, change);
+    }
+
+    /// <summary>Gives a firing incident a new verdict, with an event if that is news.</summary>
+    public static (Incident Next, IncidentEventKind? Event) Restate(Incident firing, Verdict verdict)
+    {
+        // Receivers identify an alert by its labels, so its severity never drops.
+        var next = firing with
+        {
+            Verdict = verdict with { IsUnconfirmed = verdict.IsUnconfirmed && firing.Verdict.IsUnconfirmed },
+            WasWarning = firing.WasWarning || verdict.Severity > firing.Verdict.Severity,
+        };
+        var told = Told.Of(firing);
+        return (told.Remember(next), PagingPolicy.Decide(told, next) is null ? null : IncidentEventKind.Changed);
     }
 
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>

@@ -40,8 +40,10 @@ internal static class IncidentTracker
                 story.Covers(verdict, next),
                 story.KeepsOpen(finding.Code)
             );
-            if (story.WithSuccessor(incident) is { } updated)
-                (incident, kind) = (updated, IncidentEventKind.Changed);
+            if (kind is IncidentEventKind.Fired && open.Concat(next).Any(one => one.IsOpenPage))
+                incident = incident! with { FollowsPage = true };
+            if (story.Follow(incident) is { } present)
+                (incident, kind) = IncidentStateMachine.Restate(incident!, present);
             if (incident is { Phase: not IncidentPhase.Resolved })
                 next.Add(incident);
             if (kind is { } eventKind)

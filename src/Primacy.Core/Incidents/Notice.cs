@@ -14,14 +14,14 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason, bool IsPag
 
     /// <summary>Classifies the notifications of one incident to one receiver.</summary>
     /// <param name="sent">The incident in each of them, oldest first.</param>
-    public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent)
+    public static EquatableArray<Notice> Classify(IEnumerable<Incident> sent)
     {
         List<Notice> notices = [];
         Told? told = null;
         foreach (var one in sent)
         {
             notices.Add(PagingPolicy.Decide(told, one) ?? new(one, NoticeReason.Progress));
-            told = told?.And(new(one)) ?? Told.Of(one);
+            told = Told.After(told, notices[^1]);
         }
         return [.. notices];
     }

@@ -12,24 +12,42 @@ internal static class PagingPolicy
     /// <summary>The alert and one update. With the resolution and three about a loss, a receiver gets six.</summary>
     const int SplitFindingsMax = 2;
 
+    /// <summary>What has happened, and what needs a person. An event's third page is about its loss.</summary>
+    const int PagesMax = 2;
+
     /// <summary>Returns a page or an update; null if there is no news.</summary>
     /// <param name="told">Null if nothing was told yet.</param>
     public static Notice? Decide(Told? told, Incident incident)
     {
         var now = new Digest(incident);
         return FindReason(told, now) is { } reason
-            ? new(incident, reason, now.Severity is Severity.Critical && CallsPerson(reason, now))
+            ? new(incident, reason, now.Severity is Severity.Critical && CallsPerson(reason, told, now))
             : null;
     }
 
-    /// <summary>An incident pages once, and again only if it gets worse or needs a person.</summary>
-    static bool CallsPerson(NoticeReason reason, Digest now) =>
+    /// <summary>
+    /// An incident pages once, and again only if it gets worse or needs a person. What Primacy merely finds out about
+    /// an event is an update once that has had its pages. A further fault always pages.
+    /// </summary>
+    static bool CallsPerson(NoticeReason reason, Told? told, Digest now) =>
         reason switch
         {
             // The fence has ended the danger, and the split's own page has already called a person.
-            NoticeReason.ActionNeeded => now is not { Repair.Phase: RepairPhase.Declined, IsContained: true },
-            _ => reason is NoticeReason.Alert or NoticeReason.Worse,
+            NoticeReason.ActionNeeded when now is { Repair.Phase: RepairPhase.Declined, IsContained: true } => false,
+            NoticeReason.ActionNeeded or NoticeReason.Worse => told!.Pages < PagesMax || IsFurtherFault(told, now),
+            _ => reason is NoticeReason.Alert,
         };
+
+    static bool IsFurtherFault(Told told, Digest now) =>
+        now.Loss is not null
+        || (now.Repair is { Phase: not RepairPhase.Declined } report && report.NeedsPerson())
+        || HasSpread(told, now);
+
+    /// <summary>Checks for a further server at risk, or for one whose fence no longer holds.</summary>
+    static bool HasSpread(Told told, Digest now) =>
+        now.Endangered.Except(told.Endangered).Any()
+        || now.Leaking.Except(told.Last.Leaking).Any()
+        || IsOpenAgain(told.Last, now);
 
     static NoticeReason? FindReason(Told? told, Digest now)
     {
@@ -57,11 +75,7 @@ internal static class PagingPolicy
             return true;
         if (now.Loss is { } loss)
             return loss.MissingBeyondMerges > 0 && last.Loss is { MissingBeyondMerges: 0 };
-        return now.Endangered.Except(told.Endangered).Any()
-            || now.Leaking.Except(last.Leaking).Any()
-            || now.Withdraws(last)
-            || IsOpenAgain(last, now)
-            || (!told.IsFenced && HasMoreToLose(told.LastCompared, now));
+        return HasSpread(told, now) || now.Withdraws(last) || (!told.IsFenced && HasMoreToLose(told.LastCompared, now));
     }
 
     static bool IsOtherAlert(Told told, Digest now) => now.Code != told.Last.Code || now.Severity > told.Last.Severity;
@@ -73,7 +87,7 @@ internal static class PagingPolicy
     static bool HasChanged(Told told, Digest now)
     {
         var last = told.Last;
-        if (now.Repair is not null || told.And(now).HasCause != told.HasCause)
+        if (now.Repair is not null || told.HasCauseAfter(now) != told.HasCause)
             return true;
         return now.Code switch
         {
@@ -83,6 +97,7 @@ internal static class PagingPolicy
             _ => now.Subjects != last.Subjects
                 || now.Primaries != last.Primaries
                 || now.Leaking.Except(last.Leaking).Any()
+                || now.Clients != last.Clients
                 // An operator's choice is notified as the progress of its repair.
                 || (now.Advice is not { Basis: RecommendationBasis.Chosen } && HasOtherFindings(last, now)),
         };
@@ -158,7 +173,9 @@ internal static class PagingPolicy
             { Phase: RepairPhase.Fencing or RepairPhase.Fenced } => told.IsFenced && last.Repair is not null,
             { Phase: RepairPhase.Failed or RepairPhase.Declined } report => IsReported(told, report),
             not null => false,
-            null when told.LastRepair is not null => told.IsFenced || !HasOtherAdvice(),
+            null when told.IsFenced => true,
+            null when last.Primaries.Except(now.Primaries).Any() => false,
+            null when told.LastRepair is not null => !HasOtherAdvice(),
             null => told.Count >= SplitFindingsMax && !HasOtherAdvice() && !HasOtherPreference(),
         };
 

@@ -6,7 +6,7 @@ namespace Primacy.Incidents;
 /// <summary>Describes the state at the end of an incident other than a split or a loss.</summary>
 internal static class Resolution
 {
-    /// <summary>Checks for an outage at whose end there was not exactly one primary that accepts writes.</summary>
+    /// <summary>Checks for an outage at whose end no primary was known to serve the clients.</summary>
     public static bool IsInconclusive(Incident incident) =>
         incident is { Phase: IncidentPhase.Resolved, Verdict.IsOutage: true, Kept: null, IsClusterRemoved: false };
 
@@ -21,8 +21,8 @@ internal static class Resolution
     public static string TitleOf(Incident resolved, string primary) =>
         resolved.Code switch
         {
-            VerdictCode.NoPrimary => $"{primary} is the primary",
-            VerdictCode.WritesBlocked when resolved.Verdict.IsOutage => $"{primary} accepts writes",
+            VerdictCode.NoPrimary when resolved.Verdict.Primaries.Count < 2 => $"{primary} is the primary",
+            _ when resolved.Verdict.IsOutage => $"{primary} accepts writes",
             VerdictCode.PrimaryUnreachable => $"{primary} is the primary, and Primacy reaches it",
             var code => $"{primary} is the primary, and the alert {code.Slug} has ended",
         };

@@ -14,7 +14,7 @@ internal sealed partial class Story
         // A split with a silent primary can stay open for days, and must not hide other members then.
         new(Code.MultiplePrimaries, [Code.IsolatedPrimarySuspected, Code.ReplicationBroken])
         {
-            If = one => one.Finding.Subjects.All(one.Alert!.Primaries.Contains),
+            If = one => one.Finding.Subjects.All(one.Alert!.Verdict.Primaries.Contains),
         },
         new(
             Code.MultiplePrimaries,
@@ -25,6 +25,16 @@ internal sealed partial class Story
         },
         // A warning about silent members or about a router adds nothing to the alert that writes fail.
         new(Code.NoPrimary, [Code.Blind, Code.PrimaryUnreachable]),
+        // These pages name the fault of the address. That of an outage stays open until the address works,
+        // but has no part in a later outage.
+        new(Code.NoPrimary, [Code.WritesBlocked])
+        {
+            If = one => one.Finding.IsBlockedAtAddress && one.Story.GoesOn(one.Alert!),
+        },
+        new(By: null, [Code.WritesBlocked])
+        {
+            If = one => one.Finding.IsBlockedAtAddress && one.Story.IsSettling && one.Story.IsSuspicionPaged,
+        },
         new(By: null, [Code.ManagerDisagrees, Code.RouterUnavailable])
         {
             If = one => one.Open.Exists(other => other.Verdict.Has(CauseCode.AddressFails)),
@@ -78,7 +88,7 @@ internal sealed partial class Story
         {
             if (!row.Findings.Contains(finding.Code) || (row.By is Code.MultiplePrimaries) != isSplit)
                 return false;
-            var alert = open.Find(one => one.Code == row.By && one.Phase is IncidentPhase.Firing)?.Verdict;
+            var alert = open.Find(one => one.Code == row.By && one.Phase is IncidentPhase.Firing);
             return (row.By is null || alert is not null) && row.If(new(this, finding, alert, open));
         });
     }
@@ -107,6 +117,6 @@ internal sealed partial class Story
         public Func<CoverCase, bool> If { get; init; } = _ => true;
     }
 
-    /// <param name="Alert">The verdict of <see cref="Cover.By"/>.</param>
-    sealed record CoverCase(Story Story, Verdict Finding, Verdict? Alert, List<Incident> Open);
+    /// <param name="Alert">The incident of <see cref="Cover.By"/>.</param>
+    sealed record CoverCase(Story Story, Verdict Finding, Incident? Alert, List<Incident> Open);
 }

@@ -22,6 +22,14 @@ internal sealed partial class Story(
 
     bool IsSettling => settlingSince is not null;
 
+    bool IsSuspicionPaged => Before.Any(one => one is { Code: VerdictCode.IsolatedPrimarySuspected, IsOpenPage: true });
+
+    /// <summary>The finding that the application's address fails; null if there is none.</summary>
+    Verdict? AddressFault =>
+        assessment.Of(VerdictCode.WritesBlocked) is Detection.Present { Verdict: { IsBlockedAtAddress: true } fault }
+            ? fault
+            : null;
+
     /// <summary>
     /// Returns the last time at which a member was promoted, several primaries answered, or an alert about a second
     /// primary was ending. Null if that is longer ago than <see cref="Delays.Settling"/>.
@@ -51,7 +59,8 @@ internal sealed partial class Story(
     }
 
     /// <summary>
-    /// Checks whether an alert stands in for the suspicion of a silent old primary, until that has an alert of its own.
+    /// Checks whether the page of an outage goes on as that about a silent old primary. The suspicion's own alert is
+    /// only a warning meanwhile.
     /// </summary>
     public bool KeepsOpen(VerdictCode code) =>
         code is VerdictCode.NoPrimary
@@ -60,20 +69,23 @@ internal sealed partial class Story(
         && !policy.HasConfiguredDuration(suspicion.Code)
         && !suspicion.Subjects.All(WasSeenStopped)
         && suspicion.Subjects.All(IsNamedByOutage)
-        && !Before.Any(one => one.IsFiringSplit || (one.Code == suspicion.Code && one.Phase is IncidentPhase.Firing));
+        && !Before.Any(one => one.IsFiringSplit || (one.Code == suspicion.Code && one.IsOpenPage));
 
-    /// <summary>Returns such an alert with the new primary; null if it is another one, or names it already.</summary>
-    public Incident? WithSuccessor(Incident? incident) =>
-        incident is { Phase: IncidentPhase.Firing }
-        && KeepsOpen(incident.Code)
-        && assessment.Of(incident.Code) is Detection.Absent
-        && assessment.Of(VerdictCode.IsolatedPrimarySuspected) is Detection.Present { Verdict: var suspicion }
-        && suspicion.Primaries != incident.Verdict.Primaries
-            ? incident with
-            {
-                Verdict = NoPrimary.AfterPromotion(incident.Verdict, suspicion),
-            }
-            : null;
+    /// <summary>
+    /// Returns the present danger for a page that stays open although its detector no longer reports it; null if the
+    /// page is still true.
+    /// </summary>
+    public Verdict? Follow(Incident? incident) =>
+        incident switch
+        {
+            not { Phase: IncidentPhase.Firing } => null,
+            { Code: VerdictCode.NoPrimary } when assessment.Of(incident.Code) is Detection.Absent => FollowOutage(
+                incident
+            ),
+            { Code: VerdictCode.IsolatedPrimarySuspected } when GoesOn(incident) =>
+                IsolatedPrimarySuspected.WithoutStandbys(incident.Verdict, view),
+            _ => null,
+        };
 
     /// <summary>
     /// Returns the detection that continues an incident. A detector stops reporting a member when the cluster around it
@@ -85,9 +97,12 @@ internal sealed partial class Story(
         if (
             incident is { Phase: IncidentPhase.Firing }
             && WritesBlocked.IsUnused(incident.Verdict)
-            && detection is Detection.Present { Verdict.IsOutage: true }
+            && detection is Detection.Present { Verdict: var other }
+            && !WritesBlocked.IsUnused(other)
         )
             return Detection.None;
+        if (detection is Detection.Present { Verdict: { Code: VerdictCode.IsolatedPrimarySuspected } suspicion })
+            return ContinueSuspicion(suspicion);
         if (incident is not { Verdict: var verdict } || detection is not Detection.Absent)
             return detection;
         if (incident.Phase is IncidentPhase.Firing)
@@ -98,11 +113,45 @@ internal sealed partial class Story(
             : detection;
     }
 
+    Verdict? FollowOutage(Incident page)
+    {
+        if (
+            KeepsOpen(page.Code)
+            && assessment.Of(VerdictCode.IsolatedPrimarySuspected) is Detection.Present { Verdict: var suspicion }
+        )
+            return WithCoveredAddress(NoPrimary.AfterPromotion(page.Verdict, suspicion));
+        // An address that follows sooner ends the page as quickly as an update would correct it.
+        return AwaitsAddress(page) && view.Primaries.Any(one => view.At - LeadsSince(one) >= Delays.KeepFiring)
+            ? NoPrimary.AwaitingAddress(page.Verdict, view, AddressFault)
+            : null;
+    }
+
+    /// <summary>
+    /// Adds the fault of an address to a page, from the time at which its own alert would have fired until that
+    /// incident ends.
+    /// </summary>
+    Verdict WithCoveredAddress(Verdict page)
+    {
+        if (Before.FirstOrDefault(one => one.Verdict.IsBlockedAtAddress) is not { } fault)
+            return page;
+        var isNamed = Before.Any(one => one.Code == page.Code && one.Verdict.Has(CauseCode.AwaitsAddress));
+        var isCovered = fault is { Phase: IncidentPhase.Pending, ObservedFor.Ticks: 0 };
+        return isNamed || (isCovered && AddressFault is not null && view.At - fault.Since >= Delays.Address)
+            ? AddressFaults.AddTo(page, fault.Verdict)
+            : page;
+    }
+
+    /// <summary>A suspicion is a warning beside the page of its outage. Otherwise it names what it covers.</summary>
+    Verdict ContinueSuspicion(Verdict suspicion) =>
+        KeepsOpen(VerdictCode.NoPrimary) ? suspicion with { IsUnconfirmed = true }
+        : IsSuspicionPaged ? WithCoveredAddress(suspicion)
+        : suspicion;
+
     /// <summary>Returns the detection for a firing incident that its detector no longer reports.</summary>
     Detection ContinueFiring(Incident incident, Detection detection)
     {
         var verdict = incident.Verdict;
-        if (verdict.IsOutage && view.Primaries.Count > 0 && !AddressFaults.HaveRecovered(view, incident.Since))
+        if (AwaitsAddress(incident))
             return new Detection.Undetermined("the application's address does not work yet");
         var subjects = view.Members.Where(member => verdict.Subjects.Contains(member.Id)).ToArray();
         if (verdict.Code is VerdictCode.PrimaryUnreachable && subjects.Any(member => member.State is null))
@@ -141,6 +190,19 @@ internal sealed partial class Story(
     }
 
     static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < Delays.Settling;
+
+    /// <summary>Checks that the condition of an incident is present, or cannot be ruled out.</summary>
+    bool GoesOn(Incident incident) => incident.LastSeen == view.At;
+
+    static DateTimeOffset? LeadsSince(Member primary) =>
+        AddressStatus.AppearedAt(primary) ?? primary.LastKnown?.ReachableSince;
+
+    /// <summary>Checks for an outage that goes on beside a primary. A busy pooler serves its clients.</summary>
+    bool AwaitsAddress(Incident incident) =>
+        incident.Verdict.IsOutage
+        && view.Primaries.Count > 0
+        && !AddressFaults.HaveRecovered(view, incident.Since)
+        && AddressFault?.Has(CauseCode.PoolerBusy) is not true;
 
     bool IsNamedByOutage(InstanceId member) =>
         Before.Any(one =>

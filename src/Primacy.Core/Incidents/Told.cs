@@ -9,6 +9,9 @@ internal sealed record Told(Digest Last)
 {
     public int Count { get; private init; }
 
+    /// <summary>The critical notifications among them, and one for the page that the incident has followed.</summary>
+    public int Pages { get; private init; }
+
     /// <summary>The servers in any notification. One that leaves and returns is not a further one.</summary>
     public EquatableArray<InstanceId> Endangered { get; private init; }
 
@@ -28,16 +31,21 @@ internal sealed record Told(Digest Last)
     public bool IsFenced => LastRepair is { Phase: not RepairPhase.Lifted } && Last.IsContained;
 
     /// <summary>Returns what the journal knows. An incident keeps a summary of its earlier events.</summary>
-    public static Told Of(Incident incident)
-    {
-        var digest = new Digest(incident);
-        return new Told(digest) { HasCause = incident.HadCause, MostSubjects = incident.MostSubjects }.And(digest);
-    }
+    public static Told Of(Incident incident) =>
+        new Told(new Digest(incident))
+        {
+            Pages = incident.FollowsPage ? 1 : 0,
+            HasCause = incident.HadCause,
+            MostSubjects = incident.MostSubjects,
+        }.And(new(incident, NoticeReason.Alert, incident.IsOpenPage));
 
     /// <param name="sent">The incident in each notification, oldest first.</param>
     /// <returns>Null if there was none.</returns>
-    public static Told? Of(IEnumerable<Incident> sent) =>
-        sent.Aggregate((Told?)null, (told, next) => told?.And(new(next)) ?? Of(next));
+    public static Told? Of(IEnumerable<Incident> sent) => Notice.Classify(sent).Aggregate((Told?)null, After);
+
+    public static Told After(Told? told, Notice notice) => told?.And(notice) ?? Of(notice.Incident);
+
+    public bool HasCauseAfter(Digest next) => next.HasCause || (HasCause && !next.RefutesCause);
 
     /// <summary>Adds that summary to the next state of the incident, as far as its verdict lacks it.</summary>
     public Incident Remember(Incident next)
@@ -46,19 +54,23 @@ internal sealed record Told(Digest Last)
         var hasFewer = next.Code is VerdictCode.ReplicationBroken && digest.Subjects.Count < MostSubjects;
         return next with
         {
-            HadCause = And(digest).HasCause && !digest.HasCause,
+            HadCause = HasCauseAfter(digest) && !digest.HasCause,
             MostSubjects = hasFewer ? MostSubjects : 0,
         };
     }
 
-    public Told And(Digest next) =>
-        new(next)
+    Told And(Notice notice)
+    {
+        var next = new Digest(notice.Incident);
+        return new(next)
         {
             Count = Count + 1,
+            Pages = Pages + (notice.IsPage ? 1 : 0),
             Endangered = [.. Endangered.Union(next.Endangered)],
             MostSubjects = Math.Max(MostSubjects, next.Subjects.Count),
-            HasCause = next.HasCause || (HasCause && !next.RefutesCause),
+            HasCause = HasCauseAfter(next),
             LastCompared = next.IsCompared ? next : LastCompared,
             LastRepair = next.Repair ?? LastRepair,
         };
+    }
 }

@@ -42,10 +42,10 @@ internal static class UnsettledSplit
 
     /// <summary>
     /// Returns a side that has stopped responding, if only fenced losers make the rest a split. They must not reopen
-    /// the choice between it and the other open primary.
+    /// the choice between it and another open primary, nor report that none is left.
     /// </summary>
     static InstanceId? FindSilentSide(Verdict split, Verdict rest, ClusterView view) =>
-        rest.Split!.Sides.Count(side => !side.IsFenced) == 1 && rest.Primaries.All(split.Primaries.Contains)
+        rest.Split!.Sides.Count(side => !side.IsFenced) <= 1 && rest.Primaries.All(split.Primaries.Contains)
             ? split
                 .Split?.Sides.FirstOrDefault(side =>
                     !side.IsFenced && view.PossiblyWritablePrimaries.Any(one => one.Id == side.Instance)

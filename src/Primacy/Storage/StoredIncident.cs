@@ -30,7 +30,9 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingDefault)] long SkippedCommits = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLossless = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadCause = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] int MostSubjects = 0
+    [property: JsonIgnore(Condition = WhenWritingDefault)] int MostSubjects = 0,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasWarning = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool FollowsPage = false
 )
 {
     public static string Write(Incident incident) =>

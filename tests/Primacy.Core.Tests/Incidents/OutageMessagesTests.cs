@@ -106,7 +106,7 @@ public sealed class OutageMessagesTests
         Pass(200, Rejoined);
         Assert.Equal(
             "Fired NoPrimary, Changed NoPrimary, Fired WritesBlocked, Fired IsolatedPrimarySuspected, "
-                + "Resolved NoPrimary, Resolved WritesBlocked, Resolved IsolatedPrimarySuspected",
+                + "Resolved WritesBlocked, Resolved NoPrimary, Resolved IsolatedPrimarySuspected",
             Sent
         );
         Assert.Empty(_polls.State.Incidents);

@@ -97,12 +97,31 @@ public sealed class PageLimitTests
     }
 
     [Fact]
-    public void SilentOldPrimary_OutlastsTheFailover_Pages()
+    public void SilentOldPrimary_OutlastsTheFailover_KeepsItsPageOpen_AndPagesThreeTimesInAll()
     {
         LosePrimary("a timed-out");
-        Pass(70, Promotion);
+        Pass(300, Promotion);
+        Assert.Equal("NoPrimary, LostCommits", Pages);
+        Assert.DoesNotContain(_events, one => one.Kind is IncidentEventKind.Resolved);
 
-        Assert.Contains("IsolatedPrimarySuspected", Pages, StringComparison.Ordinal);
+        CountLoss();
+        Pass(2, Old);
+        Report(RepairPhase.Declined);
+
+        Assert.Equal(ThreePages, Pages);
+        Assert.True(Notice.Classify(_sent.Where(one => one.Key == _split!.Key))[^1].IsUrgent);
+    }
+
+    [Fact]
+    public void Repair_FailsAfterTheEventHasHadItsPages_PagesAgain()
+    {
+        LosePrimary("a timed-out");
+        Pass(20, Promotion);
+        Pass(2, Old);
+
+        Report(RepairPhase.Failed);
+
+        Assert.Equal($"{ThreePages}, MultiplePrimaries", Pages);
     }
 
     [Fact]
@@ -111,15 +130,22 @@ public sealed class PageLimitTests
         LosePrimary("a timed-out");
         var promotion = _cluster.Now;
         Pass(80, Promotion);
+        Pass(10, Rejoined);
 
         var events = _events
             .Where(one => one.Incident.Code is VerdictCode.NoPrimary or VerdictCode.IsolatedPrimarySuspected)
             .ToArray();
         Assert.Equal(
-            ["NoPrimary Fired", "NoPrimary Changed", "IsolatedPrimarySuspected Fired", "NoPrimary Resolved"],
+            [
+                "NoPrimary Fired",
+                "NoPrimary Changed",
+                "IsolatedPrimarySuspected Fired",
+                "NoPrimary Resolved",
+                "IsolatedPrimarySuspected Resolved",
+            ],
             events.Select(one => $"{one.Incident.Code} {one.Kind}")
         );
-        Assert.InRange(events[^1].Incident.LastSeen, promotion.AddSeconds(-1), promotion);
+        Assert.InRange(events[3].Incident.LastSeen, promotion.AddSeconds(-1), promotion);
         Assert.InRange(events[1].At, promotion, promotion.AddSeconds(1));
         Assert.StartsWith("b is the primary now", events[1].Incident.Verdict.Summary, StringComparison.Ordinal);
         Assert.True(Notice.Classify([events[0].Incident, events[1].Incident])[1] is { IsUpdate: true, IsUrgent: true });

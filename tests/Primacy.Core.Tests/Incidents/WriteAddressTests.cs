@@ -12,9 +12,11 @@ public sealed class WriteAddressTests
 {
     const string Refused = "refused";
     const string Hanging = "hanging";
+    const string Queued = "queued";
     const string Closed = "closed";
     const string Rejected = "rejected";
     const string Undeclared = "undeclared";
+    const string Writing = "a primary tl=1 writes=3";
 
     static readonly string[] Crash = ["a refused", "b standby tl=1 lsn=0/5000", "c standby tl=1 lsn=0/5000"];
 
@@ -93,7 +95,7 @@ public sealed class WriteAddressTests
         Pass(15, Refused, Crash);
         Pass(50, Rejected, Promotion);
 
-        Assert.Equal("Fired NoPrimary", Sent);
+        Assert.Equal("Fired NoPrimary, Changed NoPrimary", Sent);
     }
 
     [Fact]
@@ -193,10 +195,118 @@ public sealed class WriteAddressTests
         Pass(10, "a");
         Pass(15, Refused, Crash);
         Pass(120, Refused, Promotion);
-        Assert.Equal("Fired NoPrimary, Fired WritesBlocked", Sent);
+        Assert.Equal("Fired NoPrimary, Changed NoPrimary", Sent);
+        Assert.StartsWith(
+            "b is the primary now. Clients cannot write through vip:5432",
+            _sent[1].Incident.Verdict.Summary,
+            StringComparison.Ordinal
+        );
 
         Pass(8, "b");
-        Assert.Equal("Fired NoPrimary, Fired WritesBlocked, Resolved NoPrimary, Resolved WritesBlocked", Sent);
+        Assert.Equal("Fired NoPrimary, Changed NoPrimary, Resolved NoPrimary", Sent);
+    }
+
+    [Fact]
+    public void Address_FailsLongAfterAFailoverWhosePageIsStillOpen_PagesByItself()
+    {
+        Pass(10, "a");
+        Pass(15, Refused, ["a timed-out", .. Crash[1..]]);
+        Pass(600, "b", ["b primary tl=2 lsn=0/6000 started=5m", .. Promotion[1..3]]);
+        Assert.DoesNotContain("Resolved", Sent, StringComparison.Ordinal);
+
+        Pass(12, Refused);
+
+        Assert.EndsWith("Fired WritesBlocked", Sent, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Outage_EndsInASplitWhoseAddressWorks_IsResolvedWithThatPrimary()
+    {
+        Pass(10, "a");
+        Pass(15, Refused, Crash);
+
+        Pass(10, "b", [.. Promotion[..3], "a primary tl=1 lsn=0/5800 started=5m"]);
+
+        var end = _sent.Single(one =>
+            one is { Kind: IncidentEventKind.Resolved, Incident.Code: VerdictCode.NoPrimary }
+        );
+        Assert.False(Resolution.IsInconclusive(end.Incident));
+        Assert.Equal("b accepts writes", Resolution.TitleOf(end.Incident, $"{end.Incident.Kept}"));
+    }
+
+    [Fact]
+    public void Address_FailsWhileClientsWrite_WarnsOfNewSessions_AndPagesAfterAMinute()
+    {
+        Pass(10, "a", Writing);
+        Pass(58, Hanging);
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Assert.Equal(Severity.Warning, Page.Severity);
+        Assert.StartsWith("New sessions fail at vip:5432", Page.Summary, StringComparison.Ordinal);
+
+        Pass(6, Hanging);
+        Assert.True(_sent[^1].Incident is { IsOpenPage: true, IsEscalated: true });
+        Pass(8, "a");
+        Assert.Equal("Fired WritesBlocked, Changed WritesBlocked, Resolved WritesBlocked", Sent);
+        Assert.Contains(
+            "New connections failed",
+            Resolution.Describe(_sent[^1].Incident, "a"),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData(Hanging)]
+    [InlineData(Queued)]
+    public void Warning_PagesAsSoonAsTheWritesEnd(string target)
+    {
+        Pass(10, "a", Writing);
+        Pass(20, target);
+
+        Pass(9, target, "a primary tl=1");
+
+        Assert.Equal([Severity.Warning, Severity.Critical], _sent.Select(one => one.Incident.Verdict.Severity));
+    }
+
+    [Fact]
+    public void Page_IsCorrectedOnce_IfClientsTurnOutToWriteNowAndThen()
+    {
+        Pass(10, "a");
+        Pass(15, Hanging);
+        for (var round = 0; round < 5; round++)
+        {
+            Pass(1, Hanging, Writing);
+            Pass(20, Hanging, "a primary tl=1");
+        }
+
+        Assert.Equal("Fired WritesBlocked, Changed WritesBlocked", Sent);
+        Assert.True(Notice.Classify(_sent.Select(one => one.Incident))[1].IsUpdate);
+        Assert.StartsWith("New sessions fail", _sent[1].Incident.Verdict.Summary, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Address_FailsWhileAnotherExplainsTheWrites_PagesWithinTwelveSeconds()
+    {
+        _reports = [.. _reports, new("other:5432", AddressOrigin.Configured)];
+        Pass(10, "a", Writing);
+        _target = index => index == 0 ? Refused : "a";
+
+        Pass(12);
+
+        Assert.Equal(Severity.Critical, Page.Severity);
+        Assert.StartsWith("New sessions fail at vip:5432", Page.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("pooler,batch", false)]
+    [InlineData("batch", true)]
+    public void Pooler_QueuesPrimacyWhileThePrimaryIsWritten_PagesOnlyIfItHasNoSessionThere(string from, bool pages)
+    {
+        Pass(10, "a", $"{Writing} from={from}");
+        Pass(600, Queued);
+        Pass(10, "a");
+
+        Assert.Equal(pages, _sent.Exists(one => one.Incident.IsOpenPage));
+        Assert.Equal(pages, Resolution.Describe(_sent[^1].Incident, "a").Contains("failed", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -319,14 +429,15 @@ public sealed class WriteAddressTests
             var server =
                 target is Undeclared ? new(DateTimeOffset.UnixEpoch, IsInRecovery: false)
                 : _step.View[new(target)]?.State is { } state
-                    ? new ReachedServer(state.StartedAt, state.Role is ServerRole.Standby)
+                    ? new ReachedServer(state.StartedAt, state.Role is ServerRole.Standby) { ClientHost = "pooler" }
                 : null;
             return new AddressReport(last.Address, last.Origin)
             {
                 At = _polls.Now,
                 Server = server,
                 Error = server is null ? "refuses connections" : null,
-                HasTimedOut = target is Hanging,
+                HasTimedOut = target is Hanging or Queued,
+                IsQueued = target is Queued,
                 IsOwnLoginRejected = target is Rejected,
                 IsFailureAnswered = target is Closed or Rejected,
             }.After(last);

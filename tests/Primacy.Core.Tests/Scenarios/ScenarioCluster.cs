@@ -6,6 +6,7 @@ namespace Primacy.Scenarios;
 sealed class ScenarioCluster(EquatableArray<Instance> declared)
 {
     readonly Dictionary<string, int> _rollbacks = [];
+    readonly Dictionary<string, int> _writes = [];
     readonly Dictionary<string, MemberLine> _lines = [];
 
     public EquatableArray<Instance> Declared { get; } = declared;
@@ -46,7 +47,8 @@ sealed class ScenarioCluster(EquatableArray<Instance> declared)
     MemberLine WithTotals(MemberLine line)
     {
         _rollbacks[line.Name] = _rollbacks.GetValueOrDefault(line.Name) + line.Rollbacks;
-        return line with { Rollbacks = _rollbacks[line.Name] };
+        _writes[line.Name] = _writes.GetValueOrDefault(line.Name) + line.Writes;
+        return line with { Rollbacks = _rollbacks[line.Name], Writes = _writes[line.Name] };
     }
 
     EquatableArray<StandbyLink> StandbysOf(MemberLine upstream)
@@ -107,6 +109,7 @@ static class ObservationBuilder
             System = new(line.System),
             Timeline = line.Timeline is { } timeline ? new(timeline) : null,
             Lsn = line.Lsn ?? default,
+            EndedTransactions = line.Writes,
             RecoveryEnd = line.RecoveryEnd,
             WasStreaming = line.WasStreaming,
             StartedAt = Started + line.Started,
@@ -122,6 +125,7 @@ static class ObservationBuilder
                 {
                     WaitingTransactions = [.. Enumerable.Range(1, line.Waiting).Select(id => (uint)id)],
                     Rollbacks = line.Rollbacks,
+                    ClientHosts = line.ClientHosts,
                 },
             Sessions = Sessions(line),
             NameAddresses = line.Addresses,

@@ -2,9 +2,7 @@ using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
 
-/// <summary>
-/// Judges the addresses at which the application writes. It is the only evidence of what clients see.
-/// </summary>
+/// <summary>Judges the addresses at which the application writes, which show what a new client gets.</summary>
 internal static class AddressFaults
 {
     /// <summary>A login this soon after the last probe of a server may have preceded its crash.</summary>
@@ -69,21 +67,38 @@ internal static class AddressFaults
     /// <summary>
     /// Describes an outage beside a primary that accepts writes, with the first link that is known to be broken.
     /// </summary>
-    public static Blockage? Describe(ClusterView view, Member primary)
+    public static Blockage? Describe(ClusterView view, Member primary) =>
+        FindBroken(view) is [_, ..] broken ? Describe(view, primary, broken, areWritesSeen: false) : null;
+
+    /// <summary>Describes the broken addresses if the primary has been written to since they began to fail.</summary>
+    /// <param name="isWritten">True if that still goes on.</param>
+    public static Blockage DescribeBesideWrites(ClusterView view, Member primary, bool isWritten)
     {
-        if (FindBroken(view) is not [var first, .. var others])
-            return null;
-        var link = ManagerDisagreements.Find(view).FirstOrDefault();
-        if (link is null && others.Prepend(first).All(IsHangingPgpool) && FindSilentStandbys(view) is [_, ..] silent)
+        var broken = FindBroken(view);
+        var fault =
+            isWritten && broken.All(one => IsBusyPooler(one, primary))
+                ? DescribeBusyPooler(broken[0], primary)
+                : Describe(view, primary, broken, areWritesSeen: true);
+        return fault with { FurtherCauses = [.. fault.FurtherCauses, new(CauseCode.WritesContinue, [primary.Id])] };
+    }
+
+    static Blockage Describe(ClusterView view, Member primary, AddressStatus[] broken, bool areWritesSeen)
+    {
+        var (first, link) = (broken[0], ManagerDisagreements.Find(view).FirstOrDefault());
+        if (link is null && FindSilentStandbys(view, broken) is [_, ..] silent)
             return DescribeWaitingPgpool(first, primary, silent);
-        var finding =
-            $"Clients cannot write through {first.Name}: it {first.Sentence}."
-            + string.Concat(others.Select(one => $" Neither can they through {one.Name}: it {one.Sentence}."));
-        var advice =
-            link is not null ? link.Text
-            : first.Report.Origin is AddressOrigin.Pgpool ? RouterUnavailable.Remedy
-            : $"Check the proxy, pooler, virtual address or DNS name that has to lead to {primary.Id}.";
-        return new(primary.Id, $"{finding} {primary.Id} accepts writes. {advice}", CauseCode.AddressFails)
+        var (opening, sequel, state) = areWritesSeen
+            ? ("New sessions fail at", "They also fail at", "has had writes since, on open sessions or by another way")
+            : ("Clients cannot write through", "Neither can they through", "accepts writes");
+        var findings = broken.Select(one => $"{(one == first ? opening : sequel)} {one.Name}: it {one.Sentence}.");
+        var advice = (first.Report.Origin, areWritesSeen) switch
+        {
+            _ when link is not null => link.Text,
+            (AddressOrigin.Pgpool, false) => RouterUnavailable.Remedy,
+            (AddressOrigin.Pgpool, true) => "Read pgpool's log. A restart would end the sessions that still work.",
+            _ => $"Check the proxy, pooler, virtual address or DNS name that has to lead to {primary.Id}.",
+        };
+        return new(primary.Id, $"{string.Join(' ', findings)} {primary.Id} {state}. {advice}", CauseCode.AddressFails)
         {
             FurtherCauses =
             [
@@ -93,11 +108,37 @@ internal static class AddressFaults
         };
     }
 
-    static bool IsHangingPgpool(AddressStatus address) =>
-        address.Report is { Origin: AddressOrigin.Pgpool, HasTimedOut: true };
+    /// <summary>Adds the finding about a broken address to the page that covers its alert.</summary>
+    public static Verdict AddTo(Verdict page, Verdict fault) =>
+        page with
+        {
+            Summary = $"{page.Summary} {fault.Summary}",
+            Causes = [.. page.Causes, new(CauseCode.AwaitsAddress, fault.Subjects)],
+        };
 
-    static EquatableArray<InstanceId> FindSilentStandbys(ClusterView view) =>
-        [.. view.Unreachable.Where(one => one.Newest?.Failure is ProbeFailure.TimedOut).Select(one => one.Id)];
+    /// <summary>A paused pooler makes statements wait, too, but it has no session on the primary.</summary>
+    static bool IsBusyPooler(AddressStatus address, Member primary) =>
+        address.Report is { IsQueued: true, Origin: not AddressOrigin.Pgpool }
+        && (
+            address.Report.LastPrimary?.ClientHost is not { } pooler
+            || primary.State!.Usage?.ClientHosts?.Contains(pooler) is not false
+        );
+
+    /// <summary>PgBouncer closes only idle connections to make room for another role.</summary>
+    static Blockage DescribeBusyPooler(AddressStatus pooler, Member primary)
+    {
+        var text =
+            $"The pooler at {pooler.Name} admits Primacy's login, but gives it no connection to a server, while "
+            + $"{primary.Id} has had writes. It is probably busy: check how long its clients wait, and leave room for "
+            + "Primacy's role in a limit such as max_db_connections.";
+        return new(primary.Id, text, CauseCode.AddressFails) { FurtherCauses = [new(CauseCode.PoolerBusy)] };
+    }
+
+    /// <summary>Returns the standbys for which the addresses may be waiting, if all are pgpools that hang.</summary>
+    static EquatableArray<InstanceId> FindSilentStandbys(ClusterView view, AddressStatus[] broken) =>
+        broken.All(one => one.Report is { Origin: AddressOrigin.Pgpool, HasTimedOut: true })
+            ? [.. view.Unreachable.Where(one => one.Newest?.Failure is ProbeFailure.TimedOut).Select(one => one.Id)]
+            : [];
 
     /// <summary>pgpool connects each new session to all attached servers, and does the same at its start.</summary>
     static Blockage DescribeWaitingPgpool(AddressStatus pgpool, Member primary, EquatableArray<InstanceId> silent)

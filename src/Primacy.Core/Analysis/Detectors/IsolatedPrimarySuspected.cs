@@ -18,6 +18,32 @@ internal static class IsolatedPrimarySuspected
     public static VerdictDescriptor Descriptor { get; } =
         new("isolated-primary-suspected", Severity.Critical, Detect) { Title = Title, NextStep = NextStep };
 
+    /// <summary>Corrects a suspicion whose primaries have partly become standbys; null if none has.</summary>
+    public static Verdict? WithoutStandbys(Verdict suspicion, ClusterView view)
+    {
+        InstanceId[] standbys =
+        [
+            .. suspicion.Subjects.Union(suspicion.Primaries).Intersect(view.Standbys.Select(one => one.Id)),
+        ];
+        EquatableArray<InstanceId> suspects =
+        [
+            .. suspicion.Subjects.Except(standbys).Union(view.PossiblyWritablePrimaries.Select(one => one.Id)),
+        ];
+        if (standbys is [] || suspects is [])
+            return null;
+        return new()
+        {
+            Code = suspicion.Code,
+            IsUnconfirmed = suspicion.IsUnconfirmed,
+            Summary =
+                $"{HumanReadable.List(suspects)} may still accept writes, while {HumanReadable.List(standbys)} "
+                + $"{(standbys is [_] ? "is a standby" : "are standbys")} now.",
+            Primaries = [.. view.Primaries.Select(one => one.Id)],
+            Subjects = suspects,
+            LazyEvidence = () => [.. view.Unreachable.Select(MemberEvidence.Unanswered)],
+        };
+    }
+
     static string Title(Verdict verdict, Func<InstanceId, string> name)
     {
         if (verdict.Find(CauseCode.AddressLeadsTo) is not { Subjects: var used })

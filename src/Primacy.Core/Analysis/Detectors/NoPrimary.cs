@@ -16,16 +16,32 @@ internal static class NoPrimary
         {
             Code = outage.Code,
             Subjects = outage.Subjects,
-            Causes =
-            [
-                .. outage.Causes.Where(one => one.Code is not CauseCode.SilentPrimaryReplaced),
-                new(CauseCode.SilentPrimaryReplaced, suspicion.Subjects),
-            ],
+            Causes = [.. ListEarlierCauses(outage), new(CauseCode.SilentPrimaryReplaced, suspicion.Subjects)],
         };
+
+    /// <summary>Returns an outage's verdict beside a primary that the application's address lacks.</summary>
+    /// <param name="blockage">The finding about that address; null if it is not known to be broken.</param>
+    public static Verdict AwaitingAddress(Verdict outage, ClusterView view, Verdict? blockage)
+    {
+        EquatableArray<InstanceId> primaries = [.. view.Primaries.Select(one => one.Id)];
+        var addresses = AddressStatus.OfAll(view).Select(one => one.Summary);
+        var summary =
+            $"{HumanReadable.List(primaries)} {(primaries.Count == 1 ? "is the primary" : "are primaries")} now. "
+            + (blockage?.Summary ?? string.Join(' ', addresses));
+        return Describe(view, summary, primaries) with
+        {
+            Subjects = outage.Subjects,
+            Causes = [.. ListEarlierCauses(outage), new(CauseCode.AwaitsAddress, primaries)],
+        };
+    }
+
+    static IEnumerable<Cause> ListEarlierCauses(Verdict outage) =>
+        outage.Causes.Where(one => one.Code is not (CauseCode.SilentPrimaryReplaced or CauseCode.AwaitsAddress));
 
     static string Title(Verdict verdict, Func<InstanceId, string> name) =>
         verdict.Find(CauseCode.SilentPrimaryReplaced) is { Subjects: var old }
             ? $"{name(verdict.Primaries[0])} was promoted; {string.Join(" and ", old.Select(name))} may still accept writes"
+        : verdict.Has(CauseCode.AwaitsAddress) ? "the application's address does not work yet"
         : IsOnlySilent(verdict) ? "the primary is silent"
         : "no primary, writes fail";
 
@@ -38,6 +54,8 @@ internal static class NoPrimary
     static string NextStep(Verdict verdict) =>
         verdict.Find(CauseCode.SilentPrimaryReplaced) is { Subjects: var old }
             ? $"Make sure that no client writes to {HumanReadable.List(old)}: stop PostgreSQL there, if it still runs."
+        : verdict.Has(CauseCode.AwaitsAddress)
+            ? "Make the application's address lead to the primary. Promote no standby."
         : verdict.Has(CauseCode.MembersUnreachable) || IsOnlySilent(verdict)
             ? $"{FirstStep(verdict)} Promote no standby by hand while the primary may still run."
         : FirstStep(verdict);

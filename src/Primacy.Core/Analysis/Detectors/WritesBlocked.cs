@@ -16,11 +16,15 @@ internal static class WritesBlocked
         new("writes-blocked", Severity.Critical, Detect)
         {
             Title = (verdict, name) =>
-                IsUnused(verdict) ? $"no commit on {name(verdict.Subjects[0])} yet" : "writes-blocked",
+                IsUnused(verdict) ? $"no commit on {name(verdict.Subjects[0])} yet"
+                : verdict.Has(CauseCode.PoolerBusy) ? "the pooler is busy"
+                : verdict.Has(CauseCode.WritesContinue) ? "new sessions fail"
+                : "writes-blocked",
             NextStep = verdict =>
                 IsUnused(verdict)
                     ? "Check whether the application can write. Set 'writeAddresses', so that Primacy can check that."
-                    : $"Follow the advice in the summary; {(SparesOpenSessions(verdict) ? "new " : "")}clients cannot write until then.",
+                : verdict.Has(CauseCode.WritesContinue) ? "Follow the advice in the summary."
+                : $"Follow the advice in the summary; {(SparesOpenSessions(verdict) ? "new " : "")}clients cannot write until then.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
@@ -101,17 +105,24 @@ internal static class WritesBlocked
     internal static bool IsUnused(Verdict verdict) => verdict.Has(CauseCode.NoCommitSeen);
 
     /// <summary>Checks for an outage of new connections only.</summary>
-    internal static bool SparesOpenSessions(Verdict verdict) => verdict.Has(CauseCode.LoginsFail);
+    internal static bool SparesOpenSessions(Verdict verdict) =>
+        verdict.Has(CauseCode.LoginsFail) || verdict.Has(CauseCode.WritesContinue);
 
     /// <summary>Checks for a reason that is more than the observation that clients do not commit.</summary>
     internal static bool HasCause(Verdict verdict) =>
         verdict.Causes.Count == 0
         || verdict.Causes.Any(one =>
-            one.Code is not (CauseCode.NoCommitSeen or CauseCode.AddressFails or CauseCode.AddressIntermittent)
+            one.Code
+                is not (
+                    CauseCode.NoCommitSeen
+                    or CauseCode.AddressFails
+                    or CauseCode.AddressIntermittent
+                    or CauseCode.WritesContinue
+                )
         );
 
     /// <summary>The usual case allocates nothing, because every poll asks.</summary>
-    static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
+    internal static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
         view.Primaries is [{ State.IsFenced: false }]
             ? view.Primaries
             : [.. view.Primaries.Where(one => !one.State!.IsFenced)];
@@ -125,7 +136,7 @@ internal static class WritesBlocked
         : view.Unreachable is [{ LastKnown: null } only] && view.Standbys.Count == view.Members.Count - 1 ? [only]
         : [];
 
-    static Verdict Describe(ClusterView view, Blockage obstacle) =>
+    internal static Verdict Describe(ClusterView view, Blockage obstacle) =>
         new()
         {
             Code = VerdictCode.WritesBlocked,

@@ -13,7 +13,7 @@ internal static class AlertKeys
         incident switch
         {
             { Phase: IncidentPhase.Resolved } => null,
-            { Loss.IsEscalated: true } => EscalatedKeyOf(incident),
+            { IsEscalated: true } => EscalatedKeyOf(incident),
             _ => incident.Key,
         };
 
@@ -22,12 +22,9 @@ internal static class AlertKeys
         incident switch
         {
             // Another replica may have seen the warning that this one has not.
-            { Phase: IncidentPhase.Resolved, Loss: not null, Verdict.IsUnconfirmed: false } =>
-            [
-                EscalatedKeyOf(incident),
-                incident.Key,
-            ],
-            { Phase: IncidentPhase.Resolved } or { Loss.IsEscalated: true } => [incident.Key],
+            { Phase: IncidentPhase.Resolved, Verdict.IsUnconfirmed: false }
+            and ({ Loss: not null } or { IsEscalated: true }) => [EscalatedKeyOf(incident), incident.Key],
+            { Phase: IncidentPhase.Resolved } or { IsEscalated: true } => [incident.Key],
             _ => [],
         };
 

@@ -80,11 +80,10 @@ internal sealed record WebhookMessage(
         var incident = delivery.Event.Incident;
         var replacesWarning = delivery.Earlier is [.., var last]
             ? last.Incident.Verdict.Severity < incident.Verdict.Severity
-            : incident.Loss is { IsEscalated: true };
+            : incident.IsEscalated;
         if (replacesWarning)
             yield return EndOfWarning(incident, page);
-        // Another replica, or a process with a full disk, may have sent an update.
-        if (incident is { Phase: IncidentPhase.Resolved, Verdict.Severity: Severity.Critical })
+        if (incident.Phase is IncidentPhase.Resolved && delivery.Earlier.Any(one => one.IsUpdate))
             yield return AlertOf(incident, page, isUpdate: true);
     }
 

@@ -23,9 +23,15 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     LabCluster _lab = null!;
     string _poolMode = "transaction";
 
+    /// <summary>0 is PgBouncer's default, and means no limit.</summary>
+    int _connectionsMax;
+
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     string Address => $"127.0.0.1:{_port}";
+
+    string ClientLogin =>
+        $"Host=127.0.0.1;Port={_port};Username=postgres;Password={_lab.Password};Pooling=false;GSS Encryption Mode=Disable";
 
     public async ValueTask InitializeAsync()
     {
@@ -73,6 +79,39 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
             $"/api/v1/incidents/{Uri.EscapeDataString(key)}/report.md",
             "leads to node-2, which accepts writes"
         );
+    }
+
+    [Fact]
+    public async Task Pooler_HasNoConnectionLeftForPrimacy_OnlyWarns_UntilItsClientStopsWriting()
+    {
+        (_poolMode, _connectionsMax) = ("session", 1);
+        await StartPoolerAsync();
+        await using var service = await StartServiceAsync();
+        await service.PageShowsAsync("/metrics", "state=\"works\"");
+        await using var client = new NpgsqlConnection(ClientLogin);
+        await client.OpenAsync(Cancellation);
+        using var stop = new CancellationTokenSource();
+
+        var writing = WriteAsync();
+        await service.NotifiedAsync("It is probably busy");
+        await stop.CancelAsync();
+
+        Assert.DoesNotContain(service.Receiver.Bodies, body => body.Contains("critical", StringComparison.Ordinal));
+        Assert.Equal(await writing, await _lab.QueryScalarAsync<long>(1, "SELECT count(*) FROM orders", Cancellation));
+        await service.NotifiedAsync($"New sessions fail at {Address}");
+        await service.NotifiedAsync("This warning has become a critical alert.");
+
+        async Task<long> WriteAsync()
+        {
+            long rows = 0;
+            await using var insert = new NpgsqlCommand(
+                "INSERT INTO orders DEFAULT VALUES; SELECT pg_sleep(0.2)",
+                client
+            );
+            for (; !stop.IsCancellationRequested; rows++)
+                await insert.ExecuteNonQueryAsync(Cancellation);
+            return rows;
+        }
     }
 
     [Fact]
@@ -196,15 +235,14 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
             auth_type = scram-sha-256
             auth_file = {_files["users"]}
             pool_mode = {_poolMode}
+            max_db_connections = {_connectionsMax}
 
             """
         );
 
     async Task<bool> CanCommitAsync()
     {
-        await using var source = NpgsqlDataSource.Create(
-            $"Host=127.0.0.1;Port={_port};Username=postgres;Password={_lab.Password};Pooling=false;GSS Encryption Mode=Disable"
-        );
+        await using var source = NpgsqlDataSource.Create(ClientLogin);
         await using var insert = source.CreateCommand("INSERT INTO orders DEFAULT VALUES");
         return await Record.ExceptionAsync(() => insert.ExecuteNonQueryAsync(Cancellation)) is null;
     }

@@ -36,8 +36,10 @@ public sealed partial class DelayTableTests
             VerdictCode.OutdatedPrimary => $"{usual}; {Format(Delays.EmptyPrimary)} if it may be empty",
             VerdictCode.LostCommits =>
                 $"{usual}; up to {Format(Delays.LossReading)} while the commits are being counted",
-            VerdictCode.IsolatedPrimarySuspected => $"{usual}; at once if the application's address proves the split",
-            VerdictCode.WritesBlocked => $"{usual}; {Format(Delays.Address)} if the application's address fails",
+            VerdictCode.IsolatedPrimarySuspected => $"{usual}; at once if the application's address proves the split; "
+                + "a warning while `NoPrimary` reports it",
+            VerdictCode.WritesBlocked => $"{usual}; {Format(Delays.Address)} if the application's address fails, "
+                + $"or a warning for {Format(Delays.Settling)} while clients still write",
             _ => usual,
         };
     }
