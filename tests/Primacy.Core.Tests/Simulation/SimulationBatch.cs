@@ -25,8 +25,8 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
     int _completed;
 
     /// <summary>
-    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, address, isolation, advice or
-    /// synchronous.
+    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, address, outage, isolation,
+    /// advice or synchronous.
     /// </summary>
     public static SimulationBatch Of(
         string kind,
@@ -45,6 +45,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "traffic" => (seed, _) => Protection.ProtectionHistory.RunTraffic(seed),
                 "router" => (seed, _) => Protection.ProtectionHistory.RunRouter(seed),
                 "address" => (seed, _) => Protection.ProtectionHistory.RunAddress(seed),
+                "outage" => (seed, _) => Protection.ProtectionHistory.RunOutage(seed),
                 "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
                 "isolation" => (seed, _) => Isolation.IsolationHistory.Run(seed),
                 "advice" or "synchronous" => (seed, _) => Advice.AdviceHistory.Run(seed, kind is "synchronous"),

@@ -52,6 +52,9 @@ public sealed class SimulationTests
     public void The_address_of_the_application_proves_and_decides_a_split() => Run("address", Seed, Count / 8);
 
     [Fact]
+    public void Outages_are_paged_in_time_truthfully_and_few_times() => Run("outage", Seed, Count / 10);
+
+    [Fact]
     public void Following_the_advice_ends_all_alerts_and_hides_no_loss() => Run("advice", Seed, Count / 8);
 
     [Fact]

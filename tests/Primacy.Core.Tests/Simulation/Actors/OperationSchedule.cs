@@ -6,11 +6,12 @@ namespace Primacy.Simulation.Actors;
 sealed class OperationSchedule
 {
     readonly EventScheduler _scheduler;
+    readonly SimulatedCluster _cluster;
 
     /// <summary>Creates a schedule, with or without faults.</summary>
     public OperationSchedule(EventScheduler scheduler, SimulatedCluster cluster, bool isFaultless)
     {
-        _scheduler = scheduler;
+        (_scheduler, _cluster) = (scheduler, cluster);
         var (operations, network) = (new PlannedOperations(scheduler, cluster), new NetworkFaults(scheduler, cluster));
         var promotions = new PromotionFaults(scheduler, cluster, operations, network);
         var hosts = new ServerFaults(scheduler, cluster, operations, promotions, network);
@@ -62,5 +63,9 @@ sealed class OperationSchedule
     /// <summary>Faults that usually lead to a second primary.</summary>
     public Action[] Splits { get; }
 
-    public void RunAny(Action[] among) => among[_scheduler.Random.Next(among.Length)]();
+    public void RunAny(Action[] among)
+    {
+        _cluster.Events++;
+        among[_scheduler.Random.Next(among.Length)]();
+    }
 }

@@ -47,6 +47,9 @@ sealed class SimulatedCluster
     /// <summary>The probability that a primary writes WAL by itself in a tenth of a second.</summary>
     public double Activity { get; init; } = 0.4;
 
+    /// <summary>The faults and operations so far, each of which may page.</summary>
+    public int Events { get; set; }
+
     public IEnumerable<SimulatedServer> Primaries =>
         _servers.Where(s => s is { Mode: ServerMode.Primary, IsFrozen: false });
 

@@ -194,8 +194,12 @@ sealed class SimulatedServer
             return false;
         Lsn += 0x80;
         Branch.Add(new(Lsn, IsOfClient: true, ClockMilliseconds));
+        EndedTransactions++;
         return true;
     }
+
+    /// <summary>The commits of the application on this server.</summary>
+    public long EndedTransactions { get; private set; }
 
     /// <summary>Skips the rest of its segment, as archive_timeout makes it do.</summary>
     public void SwitchSegment() => SegmentStart = Lsn += (ulong)_scheduler.Random.Next(1, 8 << 20) & ~7UL;

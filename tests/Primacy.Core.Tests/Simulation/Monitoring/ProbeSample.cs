@@ -42,6 +42,7 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
         state with
         {
             Clients = server.Sessions,
+            EndedTransactions = server.EndedTransactions,
             ClockOffset = ObservationBuilder.ServerTime(server.ClockMilliseconds) - now,
             IsReadOnly = server.Fence is not SimulatedFence.None,
             SynchronousStandbyNames = server.Fence is SimulatedFence.None ? "" : FenceSettings.Mark,

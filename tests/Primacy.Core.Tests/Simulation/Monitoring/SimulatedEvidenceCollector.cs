@@ -67,15 +67,15 @@ sealed class SimulatedEvidenceCollector
         };
 
     /// <summary>Logs in at the application's address from now on.</summary>
-    /// <param name="route">Returns the server that a login reaches; null if it fails.</param>
-    public void WatchAddress(Func<SimulatedServer?> route)
+    public void WatchAddress(Func<SimulatedLogin> route)
     {
         var untried = _address = new("address", AddressOrigin.Configured);
         _scheduler.Every(ManagerPollMilliseconds, LogIn);
 
         void LogIn()
         {
-            var login = route() is { } server
+            var (server, isQueued) = route();
+            var login = server is not null
                 ? untried with
                 {
                     Server = new(
@@ -89,6 +89,7 @@ sealed class SimulatedEvidenceCollector
                 : untried with
                 {
                     Error = "does not respond in time",
+                    IsQueued = isQueued,
                 };
             login = login with { At = _clock.Now };
             _scheduler.Within(10, AnswerMillisecondsMax, () => (_address, _evidence) = (login.After(_address), null));
@@ -220,3 +221,8 @@ sealed class SimulatedEvidenceCollector
         }
     }
 }
+
+/// <summary>The result of a login at the application's address.</summary>
+/// <param name="Server">Null if it has failed.</param>
+/// <param name="IsQueued">True if a pooler has admitted it, but has no connection for it.</param>
+sealed record SimulatedLogin(SimulatedServer? Server, bool IsQueued = false);

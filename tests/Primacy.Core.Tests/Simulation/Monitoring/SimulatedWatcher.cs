@@ -25,7 +25,6 @@ sealed class SimulatedWatcher
     readonly Dictionary<string, ProbeSample> _newest = [];
     readonly HashSet<string> _lostBefore = [];
     ClusterState _persisted = ClusterState.Initial;
-    EquatableArray<ReportedFence> _fences;
     int _generation;
 
     /// <summary>The error of the clock at the last step; null after a start.</summary>
@@ -48,12 +47,18 @@ sealed class SimulatedWatcher
             checker,
             noise
         );
+        Receiver = new(scheduler, cluster);
         _declared = [.. cluster.Servers.Select(s => new Instance(new(s.Name), s.Name, 5432))];
         // Fast polling for half a minute is rare, because it takes too much time in every simulation.
         var fastPollingSeconds = scheduler.Chance(0.1) ? 30 : scheduler.Random.Next(0, 3);
         _policy = new() { FastPollingDuration = TimeSpan.FromSeconds(fastPollingSeconds) };
         scheduler.After(1, () => Poll(_generation));
     }
+
+    public SimulatedReceiver Receiver { get; }
+
+    /// <summary>The fences that repairs have reported.</summary>
+    public EquatableArray<ReportedFence> Fences { get; private set; }
 
     /// <summary>True if the members were discovered in Kubernetes.</summary>
     public bool InPods
@@ -70,16 +75,16 @@ sealed class SimulatedWatcher
     {
         _persisted = JournalRoundTrip.Of(_persisted);
         _newest.Clear();
-        (_fences, _clockAhead) = ([], null);
+        (Fences, _clockAhead) = ([], null);
         _collector.Clear();
         var generation = ++_generation;
         _checker.Restarted();
+        Receiver.Restarted();
         _scheduler.Within(downMilliseconds + 200, downMilliseconds + 1500, () => Poll(generation));
     }
 
     /// <summary>Passes the result of a fence to the next poll.</summary>
-    public void Report(ReportedFence fence) =>
-        _fences = [.. _fences.Where(one => one.Instance != fence.Instance), fence];
+    public void Report(ReportedFence fence) => Fences = [.. Fences.Where(one => one.Instance != fence.Instance), fence];
 
     void Poll(int generation)
     {
@@ -110,7 +115,7 @@ sealed class SimulatedWatcher
     {
         if (generation != _generation)
             return;
-        var first = Step(_persisted with { ReportedFences = _fences }, isSecondRead: false);
+        var first = Step(_persisted with { ReportedFences = Fences }, isSecondRead: false);
         if (first.InstancesToConfirm.Count == 0)
         {
             Complete(first, started);
@@ -154,6 +159,7 @@ sealed class SimulatedWatcher
         _scheduler.After(Math.Max(next - _scheduler.NowMilliseconds, 1), () => Poll(generation));
 
         _persisted = step.State;
+        Receiver.Check(step);
         _checker.Check(
             step,
             new(

@@ -93,6 +93,7 @@ sealed class AddressEpisode(ProtectionHistory history, ProtectedCluster cluster)
     void Move(bool isLeft)
     {
         _hasMoved = true;
+        cluster.Model.Events += _way is Way.Hides ? 1 : 0;
         if (_way is Way.Follows or Way.Alternates)
             cluster.Target = _new;
         if (isLeft)

@@ -137,6 +137,7 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
     void Restart(SimulatedServer server, long downMilliseconds)
     {
         (server.Mode, Episode.IsUninterrupted) = (ServerMode.Down, false);
+        cluster.Model.Events++;
         _scheduler.After(downMilliseconds, () => _operations.Start(server, afterCrash: true));
     }
 

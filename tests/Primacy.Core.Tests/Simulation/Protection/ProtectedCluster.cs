@@ -1,6 +1,7 @@
 using Primacy.Repair;
 using Primacy.Simulation.Actors;
 using Primacy.Simulation.Model;
+using Primacy.Simulation.Monitoring;
 using Primacy.Topology;
 
 namespace Primacy.Simulation.Protection;
@@ -99,8 +100,8 @@ sealed class ProtectedCluster : ISimulatedManager
     /// <summary>The pod of pgpool; null if only its choice of a primary is simulated.</summary>
     public SimulatedPgpool? Pgpool { get; set; }
 
-    /// <summary>Returns the server to which the application's address leads; null if none is configured.</summary>
-    public Func<SimulatedServer?>? Address { get; set; }
+    /// <summary>Logs in at the application's address; null if none is configured.</summary>
+    public Func<SimulatedLogin>? Address { get; set; }
 
     /// <summary>True if a job commits on every primary, in a table that is not listed as bookkeeping.</summary>
     public bool HasHeartbeat { get; private init; }
@@ -114,7 +115,16 @@ sealed class ProtectedCluster : ISimulatedManager
     /// <summary>The server to which the router sends the application.</summary>
     public SimulatedServer Target { get; set; }
 
-    public Episode Episode { get; set; } = new();
+    /// <summary>The current fault. Each new one is an event.</summary>
+    public Episode Episode
+    {
+        get;
+        set
+        {
+            field = value;
+            Model.Events++;
+        }
+    } = new();
 
     /// <summary>The last time at which each server was a primary without a fence.</summary>
     public Dictionary<SimulatedServer, long> OpenAt { get; } = [];
@@ -167,6 +177,7 @@ sealed class ProtectedCluster : ISimulatedManager
     public void RestartAsPrimary(SimulatedServer server)
     {
         Trace($"{server.Name} restarts, and loses its fence");
+        Model.Events++;
         server.Mode = ServerMode.Down;
         server.Fence = SimulatedFence.None;
         new PlannedOperations(_history.Scheduler, Model).Start(server, afterCrash: true);

@@ -96,10 +96,22 @@ sealed class ProtectionHistory : ISimulationResult
         var history = new ProtectionHistory(seed);
         var cluster = ProtectedCluster.WithoutManager(history);
         var episode = new AddressEpisode(history, cluster);
-        cluster.Address = episode.Route;
+        cluster.Address = () => new(episode.Route());
         history.Services.Add(new(history, "first", [cluster]));
         episode.Begin();
         return Run(history, AddressEpisode.LengthMilliseconds);
+    }
+
+    /// <summary>Runs one <see cref="OutageEpisode"/>.</summary>
+    public static ProtectionHistory RunOutage(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.WithoutRejoins(history);
+        var episode = new OutageEpisode(history, cluster);
+        cluster.Address = episode.Route;
+        history.Services.Add(new(history, "first", [cluster]));
+        episode.Begin(seed);
+        return Run(history, OutageEpisode.LengthMilliseconds);
     }
 
     static ProtectionHistory Run(ProtectionHistory history, long milliseconds)

@@ -40,7 +40,7 @@ sealed class SecondFailureEpisode(ProtectionHistory history, ProtectedCluster cl
         if (fault == ShutDownAfterFence)
             fault();
         else
-            At(SecondMilliseconds, fault.Method.Name, () => RunIfFenced(fault));
+            At(SecondMilliseconds, fault.Method.Name, () => RunIfFenced(fault + (() => cluster.Model.Events++)));
         var isChosen = fault != ShutDownAfterFence && _scheduler.Chance(0.5);
         At(3000, isChosen ? "a partition" : "a crash", () => Split(isChosen, leavesThird: fault == ReplayFence));
         At(CleanUpMilliseconds, "the operator cleans up", CleanUp);

@@ -148,10 +148,24 @@ sealed class SimulatedWorker : IWatchObserver
             Cluster.Trace($"{Service.Name}: {entry.Text}");
             if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
                 Watcher.Report(new(new(fenced), _clock.Now));
+            Notify(entry, step);
         }
         _checks.CheckStep(_state, entries, effects);
         foreach (var effect in effects)
             Later(effect.Action is RepairAction.Export ? 2000 : 200, () => Complete(effect));
+    }
+
+    /// <summary>Sends an entry with the incident that it is about, as the service does.</summary>
+    void Notify(RepairLogEntry entry, ClusterStep step)
+    {
+        var key = entry.Alert ?? RepairMessages.SelectIncident(step.State.Incidents);
+        if (entry.Next is null || step.State.Incidents.FirstOrDefault(one => one.Key == key) is not { } incident)
+            return;
+        incident = ReportedFence.Apply(incident, Watcher.Fences, step.View) with
+        {
+            Repair = new(entry.Report, entry.Next, entry.Phase, entry.Subject),
+        };
+        Watcher.Receiver.Receive(new(IncidentEventKind.Changed, _clock.Now, CurrentAdvice.Of(incident, step.View)));
     }
 
     void Complete(RepairEffect effect)
