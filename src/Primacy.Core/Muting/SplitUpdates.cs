@@ -17,7 +17,11 @@ internal static class SplitUpdates
         // Advice that was sent is taken back at once.
         if (split.LastSeen >= sent?.LastSeen && CurrentAdvice.IsWithdrawn(sent.Verdict, split.Verdict))
             return TimeSpan.Zero;
-        return PagingPolicy.Decide(Told.Of(earlier), split) is null ? null : change.Delay;
+        var told = Told.Of(earlier);
+        // A receiver that has had only the alert knows what the journal did, so that every event is news to it.
+        return told is { Count: 1, LastRepair: null } || PagingPolicy.Decide(told, split) is not null
+            ? change.Delay
+            : null;
     }
 
     /// <summary>Checks whether the report of a fence continues one that waits. A repeated fence does not.</summary>
