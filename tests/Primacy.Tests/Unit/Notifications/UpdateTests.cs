@@ -60,11 +60,8 @@ public sealed class UpdateTests
     }
 
     [Fact]
-    public async Task Resolution_NoUpdateIsKnown_EndsTheUpdatesAnyway() =>
-        Assert.Equal(
-            ["firing critical", "resolved critical, resolved info"],
-            await SendAsync(TestIncidents.Firing("orders"))
-        );
+    public async Task Resolution_NoUpdateWasSent_EndsOnlyThePage() =>
+        Assert.Equal(["firing critical", "resolved critical"], await SendAsync(TestIncidents.Firing("orders")));
 
     [Fact]
     public async Task ReceiverOfCampaigns_GetsAnUpdateAndTheEnd_CountsEachMessageOnce()

@@ -89,14 +89,7 @@ public sealed class WebhookMessageTests
             select $"{alert.GetProperty("labels").GetProperty("severity")} {alert.GetProperty("status")}";
 
         Assert.Equal(
-            [
-                "warning firing",
-                "critical firing",
-                "warning resolved",
-                "critical resolved",
-                "warning resolved",
-                "info resolved",
-            ],
+            ["warning firing", "critical firing", "warning resolved", "critical resolved", "warning resolved"],
             sent
         );
     }
