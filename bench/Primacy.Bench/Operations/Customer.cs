@@ -12,7 +12,7 @@ internal sealed class Customer(Site site, int number, Router router)
     const int OpenInvoices = 20;
     const int RememberedPayments = 30;
 
-    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     readonly Queue<string> _open = new();
     readonly List<string> _paid = [];

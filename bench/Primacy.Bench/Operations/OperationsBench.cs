@@ -34,6 +34,7 @@ internal static class OperationsBench
         BenchSettings.PrintLimit(
             $"each outage of over {OutageJudge.UnpagedSeconds} s has a page within that time, which lasts while writes fail"
         );
+        BenchSettings.PrintLimit("no false statement about the clients in any page");
         BenchSettings.PrintLimit($"one event has at most {AlertJudge.PagesMax} critical notifications");
         BenchSettings.PrintLimit($"a post-mortem's outage is right within {OutageJudge.ToleranceSeconds} s");
         BenchSettings.PrintLimit(Footprint.Limit);
@@ -64,6 +65,7 @@ internal static class OperationsBench
         try
         {
             await site.CreateAsync();
+            site.Shop.AdmitVisitors();
             await site.Backups.BackUpAsync();
             foreach (var step in steps.Prepend(Year.Installation).TakeWhile(_ => violations is []))
             {

@@ -5,7 +5,10 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
-/// <summary>Compares what the alerts and the post-mortems say about outages with the customers' receipts.</summary>
+/// <summary>
+/// Compares the statements of the alerts and the post-mortems about writes with the customers' receipts, and those
+/// about new sessions with the visitors' logins.
+/// </summary>
 internal sealed partial class OutageJudge(Site site)
 {
     /// <summary>A longer outage needs a critical page.</summary>
@@ -17,7 +20,7 @@ internal sealed partial class OutageJudge(Site site)
     /// <summary>The error that a post-mortem's outage may have.</summary>
     public const int ToleranceSeconds = 10;
 
-    /// <summary>Two customers commit every second at each router, so a longer pause is an outage.</summary>
+    /// <summary>Each router has commits and a login every second, so a longer pause is an outage.</summary>
     const double PauseSeconds = 2.5;
 
     /// <summary>The time that Primacy may take to notice a commit, and a notification to arrive.</summary>
@@ -29,8 +32,9 @@ internal sealed partial class OutageJudge(Site site)
     /// <summary>Call it when the customers commit again after a step.</summary>
     public async Task CheckAsync(double start)
     {
-        var outages = ListOutages(start);
+        var (outages, failedLogins) = (ListOutages(start), ListOutages(start, ofLogins: true));
         site.Note($"the customers' outages: {string.Join(", ", outages.AsEnumerable())}");
+        site.Note($"the visitors' outages: {string.Join(", ", failedLogins.AsEnumerable())}");
         foreach (var outage in outages.Where(one => !IsInWindow(one)))
         {
             Require(outage.Seconds <= UnpagedSeconds || IsPaged(outage), $"unpaged: {outage} had no page in time");
@@ -38,7 +42,11 @@ internal sealed partial class OutageJudge(Site site)
         }
         foreach (var alert in site.Receiver.Alerts.Where(one => one.At > start))
         {
-            Require(IsTrue(alert, outages), $"false: the customers' log contradicts '{alert.Text}'");
+            var claims = ClientClaim.ListIn(alert);
+            foreach (var claim in claims.Where(one => !IsTrue(one, alert, start)))
+                Require(false, $"false: the customers' log contradicts '{claim.Sentence}' in {alert.Name}");
+            var isAboutLogins = claims is not [] && Array.TrueForAll(claims, one => one.IsAboutLogins);
+            Require(isAboutLogins || IsTrue(alert, outages), $"false: the customers' log contradicts '{alert.Text}'");
             var outage = Array.Find(outages, one => IsResolvedEarly(alert, one));
             Require(outage is null, $"resolved: {alert.Name} has ended during {outage}");
         }
@@ -64,18 +72,22 @@ internal sealed partial class OutageJudge(Site site)
     static bool IsAboutOutage(ReceivedAlert alert) =>
         alert.Name is "NoPrimary" or "WritesBlocked" or "RouterUnavailable" || NoCommit().IsMatch(alert.Text);
 
-    Outage[] ListOutages(double start) =>
-        Array.FindAll(ListPauses(start), one => !site.Shop.ClosedAt.Any(one.Contains));
+    Outage[] ListOutages(double start, bool ofLogins = false) =>
+        Array.FindAll(ListPauses(start, ofLogins), one => !site.Shop.ClosedAt.Any(one.Contains));
 
     /// <summary>Includes the pauses in which the operator had stopped the application.</summary>
-    Outage[] ListPauses(double start) => [.. site.Routers.SelectMany(router => ListPauses(start, router.Kind))];
+    Outage[] ListPauses(double start, bool ofLogins = false) =>
+        [.. site.Routers.SelectMany(router => ListPauses(start, router.Kind, ofLogins))];
 
-    IEnumerable<Outage> ListPauses(double start, RouterKind router)
+    IEnumerable<Outage> ListPauses(double start, RouterKind router, bool ofLogins)
     {
-        var receipts = site.Shop.Receipts.Where(one => one.Router == router && one.At > start);
-        double[] commits = [start, .. receipts.Select(one => one.At).Order()];
-        return commits
-            .Zip(commits.Skip(1), (last, next) => new Outage(last, next, router))
+        // A login that hangs ends only with its timeout, so the last pause may still be open.
+        var successes = ofLogins
+            ? site.Shop.Logins.Where(one => one.Router == router).Select(one => one.At).Append(Timeline.Now)
+            : site.Shop.Receipts.Where(one => one.Router == router).Select(one => one.At);
+        double[] times = [start, .. successes.Where(at => at > start).Order()];
+        return times
+            .Zip(times.Skip(1), (last, next) => new Outage(last, next, router))
             .Where(one => one.Seconds > PauseSeconds);
     }
 
@@ -107,12 +119,15 @@ internal sealed partial class OutageJudge(Site site)
     /// </summary>
     bool IsResolvedEarly(ReceivedAlert alert, Outage outage) =>
         alert is { IsFiring: false, IsLoss: false }
-        && site.Receiver.Alerts.Any(one => one.Incident == alert.Incident && one.IsCritical)
+        && BelongsToPage(alert)
         && (IsAboutOutage(alert) || !HasOpenPage(alert.At))
         && outage.From + DelaySeconds < alert.At
         && site.Shop.Failures.Any(one =>
             one.Router == outage.Router && alert.At < one.SentAt && one.SentAt < outage.To
         );
+
+    bool BelongsToPage(ReceivedAlert alert) =>
+        site.Receiver.Alerts.Any(one => one.Incident == alert.Incident && one.IsCritical);
 
     /// <summary>A write that hangs counts from the moment at which it was sent.</summary>
     void NoteDelay(Outage outage)
@@ -124,12 +139,24 @@ internal sealed partial class OutageJudge(Site site)
         site.Note($"{page.Name} was paged {Delays[^1].Seconds:0.0} s after the first failed write");
     }
 
+    /// <summary>A sentence must hold at each router that it names, and otherwise at any of them.</summary>
+    bool IsTrue(ClientClaim claim, ReceivedAlert alert, double start)
+    {
+        if (!alert.IsFiring)
+            return ReadSeconds(claim.Sentence) <= SumPauses(start, claim.IsAboutLogins) + ToleranceSeconds;
+        var outages = ListOutages(start, claim.IsAboutLogins);
+        var failing = outages.Where(one => one.Explains(alert)).Select(one => one.Router).ToHashSet();
+        return failing.Count > 0 && failing.IsSupersetOf(site.Routers.Where(claim.Names).Select(one => one.Kind));
+    }
+
+    double SumPauses(double start, bool ofLogins) => Join(ListPauses(start, ofLogins)).Sum(one => one.Seconds);
+
     static bool IsTrue(ReceivedAlert alert, Outage[] outages)
     {
         if (!IsAboutOutage(alert))
             return true;
         if (alert.IsFiring)
-            return outages.Any(one => one.From <= alert.At && alert.At <= one.To + DelaySeconds);
+            return outages.Any(one => one.Explains(alert));
         // A resolution may say that a primary exists again. It may say that writes work only if they do.
         return !WritesWork().IsMatch(alert.Text)
             || !outages.Any(one => one.Contains(alert.At) && one.To > alert.At + DelaySeconds);
@@ -161,12 +188,19 @@ internal sealed partial class OutageJudge(Site site)
         var since = claims.Select(ReadStart).Append(start).Min()!.Value;
         var seconds = Join(ListOutages(since)).Sum(one => one.Seconds);
         // While the application is stopped, its log cannot show whether writes worked.
-        var pausedSeconds = Join(ListPauses(since)).Sum(one => one.Seconds);
+        var pausedSeconds = SumPauses(since, ofLogins: false);
         var claimed = claims.Sum(ReadSeconds);
+        var claimedOfLogins = claims.Where(one => OnlyLogins().IsMatch(one)).Sum(ReadSeconds);
         var isLowerBound = said.Contains("at least", StringComparison.OrdinalIgnoreCase);
         Require(
-            claimed <= pausedSeconds + ToleranceSeconds && (isLowerBound || claimed >= seconds - ToleranceSeconds),
+            claimed - claimedOfLogins <= pausedSeconds + ToleranceSeconds
+                && (isLowerBound || claimed >= seconds - ToleranceSeconds),
             $"post-mortem: writes failed for {seconds:0} s, but it says '{said}'"
+        );
+        var loginSeconds = SumPauses(since, ofLogins: true);
+        Require(
+            claimedOfLogins <= loginSeconds + ToleranceSeconds,
+            $"post-mortem: logins failed for {loginSeconds:0} s, but it says '{said}'"
         );
     }
 
@@ -199,18 +233,23 @@ internal sealed partial class OutageJudge(Site site)
     [GeneratedRegex(@"\*\*Writes failed:\*\* (?<claim>.*)")]
     private static partial Regex WritesFailed();
 
+    [GeneratedRegex("(?i)new (connections|sessions)")]
+    private static partial Regex OnlyLogins();
+
     [GeneratedRegex(@"(?<=(from|since) )\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")]
     private static partial Regex Start();
 
-    [GeneratedRegex(@"^For (up to |at least )?((?<minutes>\d+) min ?)?((?<seconds>[\d.]+) s)?")]
+    [GeneratedRegex(@"(^For|failed for) (up to |at least )?((?<minutes>\d+) min ?)?((?<seconds>[\d.]+) s)?")]
     private static partial Regex Duration();
 
-    /// <summary>The time between two acknowledged commits through a router.</summary>
+    /// <summary>The time between two acknowledged commits, or two logins, through a router.</summary>
     sealed record Outage(double From, double To, RouterKind Router)
     {
         public double Seconds => To - From;
 
         public bool Contains(double time) => From <= time && time <= To;
+
+        public bool Explains(ReceivedAlert alert) => From <= alert.At && alert.At <= To + DelaySeconds;
 
         public override string ToString() => $"an outage of {Seconds:0.0} s at {Router}";
     }

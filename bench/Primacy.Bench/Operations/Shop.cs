@@ -67,8 +67,12 @@ internal sealed class Shop(Site site) : IDisposable
         """;
 
     readonly List<Customer> _customers = [];
+    readonly List<Visitor> _visitors = [];
 
     public ConcurrentQueue<Receipt> Receipts { get; } = new();
+
+    /// <summary>The new sessions of the visitors that reached a writable server.</summary>
+    public ConcurrentQueue<Login> Logins { get; } = new();
 
     /// <summary>The marks of orders that ended with an error. The server may still have committed them.</summary>
     public ConcurrentQueue<string> Unanswered { get; } = new();
@@ -95,11 +99,20 @@ internal sealed class Shop(Site site) : IDisposable
         _customers.ForEach(one => one.Start());
     }
 
+    public void AdmitVisitors()
+    {
+        _visitors.AddRange(site.Routers.Select(router => new Visitor(site, router)));
+        _visitors.ForEach(one => one.Start());
+    }
+
     /// <summary>Stops the application.</summary>
     public async Task CloseAsync()
     {
         IsClosed = true;
-        await site.Hosts.UntilAsync(() => _customers.TrueForAll(one => one.IsAway), "the customers have left");
+        await site.Hosts.UntilAsync(
+            () => _customers.TrueForAll(one => one.IsAway) && _visitors.TrueForAll(one => one.IsAway),
+            "the customers have left"
+        );
         ClosedAt.Add(Timeline.Now);
     }
 
@@ -159,6 +172,8 @@ internal sealed record Receipt(double At, int Customer, RouterKind Router, strin
 {
     public bool IsPayment => Mark != Invoice;
 }
+
+internal sealed record Login(double At, RouterKind Router);
 
 /// <param name="SentAt">The start of the login or statement that has failed.</param>
 internal sealed record Failure(double SentAt, RouterKind Router);
