@@ -45,6 +45,24 @@ internal sealed class AlertJudge(Site site)
         Require(sentence.Contains(cause, StringComparison.Ordinal), $"cause: the alert says '{sentence}'");
     }
 
+    /// <summary>Call it after a fault that no customer has noticed.</summary>
+    public void CheckNothingIsPaged(double start)
+    {
+        var page = PagedSince(start).FirstOrDefault();
+        Require(page is null, $"false: all customers were served, but a page says '{page?.Text}'");
+    }
+
+    /// <summary>Call it after a fault in which a silent standby has made new sessions hang.</summary>
+    public void CheckStandbyIsNamed(string standby, double start)
+    {
+        var vague = site.Receiver.Alerts.FirstOrDefault(one =>
+            one is { IsFiring: true, Name: "WritesBlocked" }
+            && one.At > start
+            && !one.Text.Contains(standby, StringComparison.Ordinal)
+        );
+        Require(vague is null, $"cause: {standby} is silent, but an alert says '{vague?.Text}'");
+    }
+
     /// <summary>Call it after a fault in which no client has lost a commit.</summary>
     public void CheckNoLossIsPaged(double start)
     {

@@ -7,7 +7,7 @@ namespace Primacy.Bench.Operations;
 /// <param name="IsAboutLogins">True if it is only about new sessions; false if it is about all writes.</param>
 internal sealed partial record ClientClaim(string Sentence, bool IsAboutLogins)
 {
-    /// <summary>Returns the statements about the present in a firing alert, and about the past in a resolution.</summary>
+    /// <summary>Returns the statements about the present in an alert, and about the past in a resolution.</summary>
     public static ClientClaim[] ListIn(ReceivedAlert alert)
     {
         var (logins, writes) = alert.IsFiring ? (LoginsFail(), WritesFail()) : (LoginsFailed(), WritesFailed());

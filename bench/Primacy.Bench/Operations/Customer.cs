@@ -7,7 +7,8 @@ namespace Primacy.Bench.Operations;
 /// Orders through a router, and pays an earlier invoice. After an error, the customer tries that payment again, and
 /// also pays every other recent invoice that the shop shows as open again.
 /// </summary>
-internal sealed class Customer(Site site, int number, Router router)
+/// <param name="router">The router at that address; null if it is the address of a member.</param>
+internal sealed class Customer(Site site, int number, (string Host, int Port) address, RouterKind? router)
 {
     const int OpenInvoices = 20;
     const int RememberedPayments = 30;
@@ -22,6 +23,8 @@ internal sealed class Customer(Site site, int number, Router router)
     int _count;
     bool _hasEnded;
     bool _reconnects;
+
+    public int Number => number;
 
     public bool IsAway { get; private set; }
 
@@ -42,13 +45,14 @@ internal sealed class Customer(Site site, int number, Router router)
                 await VisitAsync();
             await site.DelayAsync(0.5);
         }
+        IsAway = true;
     }
 
     async Task VisitAsync()
     {
         var connection = ManagedStack.Connection(
-            router.Address.Host,
-            router.Address.Port,
+            address.Host,
+            address.Port,
             ManagedStack.ApplicationRole,
             Site.Database
         );
@@ -107,8 +111,8 @@ internal sealed class Customer(Site site, int number, Router router)
 
         async Task SendAsync()
         {
-            if ($"{await new NpgsqlCommand(sql, connection).ExecuteScalarAsync()}" is [_, ..] address)
-                Record(address, invoice, mark);
+            if ($"{await new NpgsqlCommand(sql, connection).ExecuteScalarAsync()}" is [_, ..] serverAddress)
+                Record(serverAddress, invoice, mark);
         }
     }
 
@@ -121,22 +125,25 @@ internal sealed class Customer(Site site, int number, Router router)
         return $"{await answer.WaitAsync(Timeout)}";
     }
 
-    void Record(string address, string invoice, string mark)
+    void Record(string serverAddress, string invoice, string mark)
     {
-        var server = site.Hosts.HostAt(address);
-        site.Shop.Receipts.Enqueue(new(Timeline.Now, number, router.Kind, server, invoice, mark));
+        var server = site.Hosts.HostAt(serverAddress);
+        site.Shop.Receipts.Enqueue(new(Timeline.Now, number, router, server, invoice, mark));
         Report($"commits on {server}");
     }
 
     void Fail(string reason)
     {
-        site.Shop.Failures.Enqueue(new(_sentAt, router.Kind));
+        site.Shop.Failures.Enqueue(new(_sentAt, router));
         Report($"fails: {reason}");
     }
 
     void Report(string state)
     {
         if (state != _state)
-            site.Timeline.Add($"customer {number} at {router.Kind}", _state = state);
+            site.Timeline.Add(
+                $"customer {number} at {router?.Name ?? site.Hosts.HostAt(address.Host)}",
+                _state = state
+            );
     }
 }

@@ -1,3 +1,5 @@
+using Npgsql;
+using Primacy.Lab;
 using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
@@ -7,6 +9,9 @@ internal static class Faults
 {
     /// <summary>Long enough for an outage that needs a page.</summary>
     const int OutageSeconds = OutageJudge.UnpagedSeconds + 10;
+
+    /// <summary>Longer than the minute after which failing logins may page.</summary>
+    const int FailingLoginSeconds = OutageJudge.SilenceSeconds + 20;
 
     public static Task CrashAsync(Site site) => CrashAsync(site, []);
 
@@ -36,6 +41,74 @@ internal static class Faults
         await site.DelayAsync(8);
         site.Note("the partition ends");
         await site.Hosts.HealAsync(old, others);
+    }
+
+    /// <summary>One customer still reaches the primary. Primacy, the routers and the other members do not.</summary>
+    public static async Task IsolateWithCustomerAsync(Site site)
+    {
+        var old = site.Primary;
+        var customer = await site.Shop.AdmitAtAsync(old);
+        site.Note($"{old} is cut off together with customer {customer.Number}");
+        await site.Hosts.PartitionAsync([old], site.Hosts.All.Except([old]));
+        var cut = Timeline.Now;
+        await WaitForPromotionAsync(site);
+        site.Shop.Reconnect();
+        await site.Shop.WaitForCustomersAsync();
+        await site.DelayAsync(20);
+        if (!site.Shop.Receipts.Any(one => one.Customer == customer.Number && one.At > cut))
+            throw new LabException($"No customer has committed on {old} behind the partition.");
+        site.Note("the partition ends");
+        await site.Hosts.EndPartitionAsync();
+        customer.End();
+        await site.Hosts.UntilAsync(() => customer.IsAway, $"the customer has left {old}");
+    }
+
+    /// <summary>
+    /// The application keeps all connections busy that PgBouncer allows in its database. Customers wait for their turn
+    /// and commit, while Primacy's role gets no connection.
+    /// </summary>
+    public static async Task FillPoolAsync(Site site)
+    {
+        const int Connections = 5;
+        var pooler = (PgBouncer)site.FindRouter(RouterKind.PgBouncer)!;
+        var (start, end) = (Timeline.Now, Timeline.Now + FailingLoginSeconds);
+        site.Note($"{pooler.Kind} is busy");
+        await pooler.LimitAsync(Connections);
+        var load = Task.WhenAll(Enumerable.Range(0, 2 * Connections + 2).Select(_ => OccupyAsync()));
+        await site.DelayAsync(FailingLoginSeconds - 10);
+        var roles = await site.QueryAsync(
+            "SELECT DISTINCT usename::text FROM pg_stat_activity "
+                + $"WHERE datname = current_database() AND client_addr = '{site.Hosts.Address(Site.Pooler)}'"
+        );
+        await load;
+        await pooler.LimitAsync(null);
+        site.Outages.Starvations.Add((start, Timeline.Now));
+        site.Note($"{pooler.Kind} had connections for {string.Join(", ", roles)}");
+        site.Alerts.CheckNothingIsPaged(start);
+
+        async Task OccupyAsync()
+        {
+            var (host, port) = pooler.Address;
+            await using var session = ManagedStack.Connection(host, port, ManagedStack.ApplicationRole, Site.Database);
+            await session.OpenAsync();
+            while (Timeline.Now < end)
+                await new NpgsqlCommand("SELECT pg_sleep(0.25)::text", session).ExecuteNonQueryAsync();
+        }
+    }
+
+    /// <summary>New sessions of pgpool hang until it has detached the standby, while open ones commit.</summary>
+    public static async Task SilenceStandbyAsync(Site site)
+    {
+        var (pgpool, standby) = ((Pgpool)site.FindRouter(RouterKind.Pgpool)!, site.DrawStandby());
+        await pgpool.SlowHealthCheckAsync();
+        await site.Shop.WaitForCustomersAsync();
+        site.Note($"the cable of {standby} is pulled");
+        var start = Timeline.Now;
+        await site.Hosts.UnplugAsync(standby);
+        await site.DelayAsync(FailingLoginSeconds);
+        site.Alerts.CheckStandbyIsNamed(standby, start);
+        site.Note("the cable is back");
+        await site.Hosts.PlugAsync(standby);
     }
 
     /// <summary>The leader key expires while the server keeps running.</summary>

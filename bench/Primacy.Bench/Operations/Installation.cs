@@ -174,7 +174,7 @@ internal sealed class Installation(Site site)
     {
         if (site.Routers is [Pgpool])
             return;
-        var addresses = string.Join(", ", site.Routers.Select(one => $"\"{one.Address.Host}:{one.Address.Port}\""));
+        var addresses = string.Join(", ", site.Routers.Select(one => $"\"{one.Setting}\""));
         await RunAsync(
             $"grep -q '^ *writeAddresses' {Configuration} || "
                 + $@"sed -i '/^    repair:/i\    writeAddresses: [{addresses}]' {Configuration}"

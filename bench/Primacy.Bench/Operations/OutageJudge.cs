@@ -29,6 +29,9 @@ internal sealed partial class OutageJudge(Site site)
     /// <summary>For each outage that was paged, the seconds from its first failed write to the page.</summary>
     public List<(string Step, double Seconds)> Delays { get; } = [];
 
+    /// <summary>The periods in which a pooler had no connection for Primacy's role.</summary>
+    public List<(double From, double To)> Starvations { get; } = [];
+
     /// <summary>Call it when the customers commit again after a step.</summary>
     public async Task CheckAsync(double start)
     {
@@ -142,6 +145,15 @@ internal sealed partial class OutageJudge(Site site)
     /// <summary>A sentence must hold at each router that it names, and otherwise at any of them.</summary>
     bool IsTrue(ClientClaim claim, ReceivedAlert alert, double start)
     {
+        // A warning may report Primacy's own logins, but a page needs those of the clients.
+        if (
+            claim.IsAboutLogins
+            && !BelongsToPage(alert)
+            && Starvations.Exists(one =>
+                start <= one.From && one.From <= alert.At && (!alert.IsFiring || alert.At <= one.To + DelaySeconds)
+            )
+        )
+            return true;
         if (!alert.IsFiring)
             return ReadSeconds(claim.Sentence) <= SumPauses(start, claim.IsAboutLogins) + ToleranceSeconds;
         var outages = ListOutages(start, claim.IsAboutLogins);

@@ -10,6 +10,9 @@ internal abstract class Router(Site site, RouterKind kind)
 
     public virtual (string Host, int Port) Address => (Hosts.Address(kind.Host!), ManagedStack.RouterPort);
 
+    /// <summary>Its entry in <c>writeAddresses</c>.</summary>
+    public virtual string Setting => $"{Address.Host}:{Address.Port}";
+
     protected Site Site => site;
 
     protected StackHosts Hosts => site.Hosts;
@@ -103,11 +106,16 @@ internal sealed class Pgpool(Site site) : Router(site, RouterKind.Pgpool)
     public override Task ResetAsync() =>
         LaunchAsync(() => Site.Stack.ResetRouterAsync(Site.Primary), "pgpool.log", "successfully started");
 
-    public override Task StickAsync() =>
+    public override Task StickAsync() => ReloadAsync("'health_check_period = 0' 'failover_on_backend_shutdown = off'");
+
+    /// <summary>Makes its health check give up a silent server after about 90 s, until the next reset.</summary>
+    public Task SlowHealthCheckAsync() => ReloadAsync("'health_check_max_retries = 8'");
+
+    Task<string> ReloadAsync(string lines) =>
         Site.Systems.PostgresAsync(
             StackHosts.Router,
-            """
-            printf '\n%s\n' 'health_check_period = 0' 'failover_on_backend_shutdown = off' >>pgpool.conf
+            $"""
+            printf '\n%s\n' {lines} >>pgpool.conf
             pgpool -f ~/pgpool.conf reload
             """
         );
@@ -178,6 +186,17 @@ internal sealed class PgBouncer(Site site) : ScriptedRouter(site, RouterKind.PgB
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     string? _leader;
+    int? _limit;
+
+    /// <summary>PgBouncer has a limit for each database, so Primacy logs in to the application's.</summary>
+    public override string Setting => $"host={Address.Host} port={Address.Port} dbname={Site.Database}";
+
+    /// <summary>Sets both the pool's size and max_db_connections; null restores the defaults.</summary>
+    public Task LimitAsync(int? connections)
+    {
+        _limit = connections;
+        return ResetAsync();
+    }
 
     protected override async Task<string?> FindNewPrimaryAsync()
     {
@@ -187,7 +206,7 @@ internal sealed class PgBouncer(Site site) : ScriptedRouter(site, RouterKind.PgB
 
     protected override async Task PointToAsync(string node)
     {
-        PgBouncerProcess.Configure(Site.Stack, Site.Pooler, node);
+        PgBouncerProcess.Configure(Site.Stack, Site.Pooler, node, _limit);
         if (await Hosts.IsRunningAsync(Site.Pooler, "pgbouncer"))
             await Hosts.SignalAsync(Site.Pooler, HostSignal.Hangup, "pgbouncer");
         else

@@ -91,12 +91,19 @@ internal sealed class Shop(Site site) : IDisposable
     public async Task CreateAsync()
     {
         await site.QueryAsync(Schema);
-        _customers.AddRange(
-            Enumerable
-                .Range(0, CustomerCount)
-                .Select(number => new Customer(site, number, site.Routers[number % site.Routers.Count]))
+        foreach (var router in Enumerable.Range(0, CustomerCount).Select(n => site.Routers[n % site.Routers.Count]))
+            Admit(router.Address, router.Kind);
+    }
+
+    /// <summary>Adds a customer that connects to a member itself, and waits for its first payment.</summary>
+    public async Task<Customer> AdmitAtAsync(string member)
+    {
+        var customer = Admit((site.Hosts.Address(member), ManagedStack.Port), null);
+        await site.Hosts.UntilAsync(
+            () => Receipts.Any(one => one.Customer == customer.Number && one.IsPayment),
+            $"a customer pays on {member}"
         );
-        _customers.ForEach(one => one.Start());
+        return customer;
     }
 
     public void AdmitVisitors()
@@ -121,14 +128,16 @@ internal sealed class Shop(Site site) : IDisposable
     /// <summary>Ends the sessions, as a restart of the application does.</summary>
     public void Reconnect() => _customers.ForEach(one => one.Reconnect());
 
-    /// <summary>Waits until each customer has committed on the primary.</summary>
+    /// <summary>Waits until each customer at a router has committed on the primary.</summary>
     public Task WaitForCustomersAsync()
     {
         var since = Timeline.Now;
         return site.Hosts.UntilAsync(
             () =>
-                Receipts.Where(one => one.At > since && one.Server == site.Primary).CountBy(one => one.Customer).Count()
-                == CustomerCount,
+                Receipts
+                    .Where(one => one.At > since && one.Router is not null && one.Server == site.Primary)
+                    .CountBy(one => one.Customer)
+                    .Count() == CustomerCount,
             $"all customers commit on {site.Primary}"
         );
     }
@@ -164,11 +173,20 @@ internal sealed class Shop(Site site) : IDisposable
     }
 
     public void Dispose() => _customers.ForEach(one => one.End());
+
+    Customer Admit((string Host, int Port) address, RouterKind? router)
+    {
+        var customer = new Customer(site, _customers.Count, address, router);
+        _customers.Add(customer);
+        customer.Start();
+        return customer;
+    }
 }
 
 /// <summary>An acknowledged order or payment.</summary>
+/// <param name="Router">Null if the customer has connected to a member itself.</param>
 /// <param name="Mark">The mark of its row, which for an order is that of the invoice.</param>
-internal sealed record Receipt(double At, int Customer, RouterKind Router, string Server, string Invoice, string Mark)
+internal sealed record Receipt(double At, int Customer, RouterKind? Router, string Server, string Invoice, string Mark)
 {
     public bool IsPayment => Mark != Invoice;
 }
@@ -176,4 +194,4 @@ internal sealed record Receipt(double At, int Customer, RouterKind Router, strin
 internal sealed record Login(double At, RouterKind Router);
 
 /// <param name="SentAt">The start of the login or statement that has failed.</param>
-internal sealed record Failure(double SentAt, RouterKind Router);
+internal sealed record Failure(double SentAt, RouterKind? Router);

@@ -3,7 +3,8 @@ namespace Primacy.Peers.Stacks;
 /// <summary>A PgBouncer on a host of a stack, which connects to one member.</summary>
 internal static class PgBouncerProcess
 {
-    public static void Configure(ManagedStack stack, string host, string primary)
+    /// <param name="limit">The connections that all roles share in a database; null for PgBouncer's defaults.</param>
+    public static void Configure(ManagedStack stack, string host, string primary, int? limit = null)
     {
         stack.Hosts.Write(
             host,
@@ -23,6 +24,8 @@ internal static class PgBouncerProcess
             auth_type = scram-sha-256
             auth_file = users
             pool_mode = transaction
+            default_pool_size = {limit ?? 20}
+            max_db_connections = {limit ?? 0}
             server_login_retry = 1
 
             """
