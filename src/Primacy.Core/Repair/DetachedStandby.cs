@@ -54,7 +54,13 @@ internal sealed record DetachedStandby(Member Member, ManagerReport Router, Repo
         // A change of the primary detaches all standbys.
         if (server.Last(RepairAction.AttachStandby) is not { } last || last.Result.Effect.Keep != primary)
             return true;
-        var retry = TimeSpan.FromTicks(FirstPause.Ticks << Math.Clamp(last.Failures - 1, 0, 10));
-        return (now - last.EndedAt).Duration() >= (last.Failures > 0 && retry < PauseMax ? retry : PauseMax);
+        return (now - last.EndedAt).Duration() >= PauseAfter(last.Failures);
+    }
+
+    /// <summary>Returns the time until the same request to pgpool is made again.</summary>
+    public static TimeSpan PauseAfter(int failures)
+    {
+        var retry = TimeSpan.FromTicks(FirstPause.Ticks << Math.Clamp(failures - 1, 0, 10));
+        return failures > 0 && retry < PauseMax ? retry : PauseMax;
     }
 }

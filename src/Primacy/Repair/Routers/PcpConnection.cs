@@ -15,6 +15,7 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
 {
     const int MessageLengthMax = 16 * 1024;
     const int BackendsMax = 128;
+    const int SettingsMax = 4096;
 
     readonly NetworkStream _stream = new(socket, ownsSocket: true);
 
@@ -63,14 +64,25 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
     }
 
     /// <summary>Checks for a script that pgpool runs for each other backend after a change of its primary.</summary>
-    public async Task<bool> HasFollowCommandAsync(CancellationToken cancellation)
+    public async Task<bool> HasFollowCommandAsync(CancellationToken cancellation) =>
+        // The second name is that of versions before 4.2.
+        (await ReadSettingsAsync(cancellation)).Any(one =>
+            one is { Key: "follow_primary_command" or "follow_master_command", Value: not "" }
+        );
+
+    /// <summary>Reads pgpool's settings by name, as <c>pcp_pool_status</c> does. It contacts no backend.</summary>
+    public async Task<Dictionary<string, string>> ReadSettingsAsync(CancellationToken cancellation)
     {
         await SendAsync('B', "", cancellation);
-        var hasCommand = false;
+        Dictionary<string, string> settings = [];
         while (Split(await ReceiveAsync('b', cancellation)) is var fields and not ["CommandComplete", ..])
-            // The second name is that of versions before 4.2.
-            hasCommand |= fields is ["ProcessConfig", "follow_primary_command" or "follow_master_command", not "", ..];
-        return hasCommand;
+        {
+            if (fields is ["ProcessConfig", var name, var value, ..])
+                settings[name] = value;
+            if (settings.Count > SettingsMax)
+                throw UnknownProtocol();
+        }
+        return settings;
     }
 
     /// <summary>Sends a request, which pgpool queues and carries out later.</summary>
