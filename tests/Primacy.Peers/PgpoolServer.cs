@@ -102,6 +102,27 @@ internal sealed class PgpoolServer : IAsyncDisposable
         return RestartDiscardingAsync(cancellation);
     }
 
+    /// <summary>Restarts it without a failover_command, and with a health check that keeps retrying.</summary>
+    public Task RestartWithPatientHealthCheckAsync(CancellationToken cancellation) =>
+        RestartAsync(
+            [
+                "failover_command = ''",
+                $"follow_primary_command = 'echo follow %d to %m >> {_environment["commands"]}'",
+                "failover_on_backend_error = off",
+                "health_check_max_retries = 600",
+                "connect_timeout = 2000",
+                "num_init_children = 32",
+            ],
+            cancellation
+        );
+
+    /// <summary>Restarts it with further lines in its configuration.</summary>
+    public Task RestartAsync(IEnumerable<string> settings, CancellationToken cancellation)
+    {
+        File.AppendAllLines(_environment["pgpool.conf"], settings);
+        return RestartDiscardingAsync(cancellation);
+    }
+
     /// <summary>Restarts it with the option -D, which discards the saved state of the servers.</summary>
     public async Task RestartDiscardingAsync(CancellationToken cancellation)
     {

@@ -105,7 +105,9 @@ internal static class Faults
         site.Note($"the cable of {standby} is pulled");
         var start = Timeline.Now;
         await site.Hosts.UnplugAsync(standby);
-        await site.DelayAsync(FailingLoginSeconds);
+        await site.DelayAsync(OutageSeconds);
+        site.Alerts.Require(pgpool.HasDetachedAny(), $"late: pgpool has waited for {standby} for {OutageSeconds} s");
+        await site.DelayAsync(FailingLoginSeconds - OutageSeconds);
         site.Alerts.CheckStandbyIsNamed(standby, start);
         site.Note("the cable is back");
         await site.Hosts.PlugAsync(standby);

@@ -109,7 +109,10 @@ internal sealed class Pgpool(Site site) : Router(site, RouterKind.Pgpool)
     public override Task StickAsync() => ReloadAsync("'health_check_period = 0' 'failover_on_backend_shutdown = off'");
 
     /// <summary>Makes its health check give up a silent server after about 90 s, until the next reset.</summary>
-    public Task SlowHealthCheckAsync() => ReloadAsync("'health_check_max_retries = 8'");
+    public Task SlowHealthCheckAsync() => ReloadAsync("'health_check_timeout = 20' 'health_check_max_retries = 8'");
+
+    public bool HasDetachedAny() =>
+        Hosts.Read(StackHosts.Router, "pgpool_status").Contains("down", StringComparison.Ordinal);
 
     Task<string> ReloadAsync(string lines) =>
         Site.Systems.PostgresAsync(

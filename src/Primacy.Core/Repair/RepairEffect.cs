@@ -27,6 +27,9 @@ internal sealed record RepairEffect(
     /// <summary>The pods of pgpool that it inspects or deletes.</summary>
     public EquatableArray<string> Pods { get; init; }
 
+    /// <summary>The addresses of the pgpools in which it detaches a standby.</summary>
+    public EquatableArray<string> Pgpools { get; init; }
+
     /// <summary>The gap that it continues; null for a first attempt.</summary>
     public GapProgress? Gap { get; init; }
 
@@ -40,6 +43,7 @@ internal sealed record RepairEffect(
         Action
             is RepairAction.MoveRouter
                 or RepairAction.AttachStandby
+                or RepairAction.DetachStandby
                 or RepairAction.InspectRouter
                 or RepairAction.ReplaceRouter;
 
@@ -83,6 +87,9 @@ internal enum RepairAction
 
     /// <summary>Attaching a standby in each pgpool that has detached it.</summary>
     AttachStandby,
+
+    /// <summary>Detaching a <see cref="SilentStandby"/> in the pgpools whose new sessions hang.</summary>
+    DetachStandby,
 
     /// <summary>Asking pgpool and the primary whether a pod of pgpool serves clients. It changes nothing.</summary>
     InspectRouter,

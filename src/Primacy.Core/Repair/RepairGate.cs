@@ -219,6 +219,11 @@ internal static class RepairGate
     static bool HasRecoveredRouter(RepairEffect effect, RepairContext context, ClusterView view) =>
         context.Pods.Routers.Any(pod => effect.Pods.Contains(pod.Name) && !RouterReplacement.IsSuspect(view, pod));
 
+    static bool IsStillAwaited(RepairEffect effect, RepairContext context, ClusterView view) =>
+        context is { IsAutomatic: true, Incident: null, Running: null }
+        && view[effect.Server.Instance] is { } standby
+        && SilentStandby.FindWaitingPgpools(view, standby).Intersect(effect.Pgpools).Any();
+
     static Objection? CheckFence(RepairEffect effect, RepairContext context, ClusterView view)
     {
         var (server, action) = (effect.Server.Instance, effect.Action);
@@ -251,6 +256,8 @@ internal static class RepairGate
             && !(view[server] is { } standby && DetachedStandby.IsFit(view, standby))
         )
             return Objection.Waiting(ObjectionCodes.Checking, $"{server} no longer streams from the only primary.");
+        if (action is RepairAction.DetachStandby && !IsStillAwaited(effect, context, view))
+            return Objection.Waiting(ObjectionCodes.Checking, $"The reason for detaching {server} has ended.");
         if (action is RepairAction.ReplaceRouter && HasRecoveredRouter(effect, context, view))
             return Objection.Waiting(ObjectionCodes.Checking, "pgpool serves clients again.");
         if (effect.Keep is not { } keep)

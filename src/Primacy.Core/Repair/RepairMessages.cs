@@ -28,6 +28,8 @@ internal static class RepairMessages
         // A retry for one pgpool may change another one.
         if (effect.Action is RepairAction.AttachStandby)
             return new(RouterAction, $"{effect.Reason} Attaching it.");
+        if (effect.Action is RepairAction.DetachStandby)
+            return new(RouterAction, $"{effect.Reason} Detaching it, if pgpool cannot reach it either.");
         if (effect.Plan is not null || last is { Status: not EffectStatus.Done })
             return null;
         return effect.Action switch
@@ -71,7 +73,10 @@ internal static class RepairMessages
             RepairAction.UrgentFence or RepairAction.Fence => Fenced(result, view),
             RepairAction.Lift => Lifted(result, view),
             RepairAction.MoveRouter => Moved(result, view),
-            RepairAction.AttachStandby or RepairAction.ReplaceRouter => new(RouterAction, result.Text),
+            RepairAction.AttachStandby or RepairAction.DetachStandby or RepairAction.ReplaceRouter => new(
+                RouterAction,
+                result.Text
+            ),
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),

@@ -3,9 +3,15 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-// The decisions about pgpool: when it is moved to another primary, gets a standby back, or has its pods replaced.
+// The decisions about pgpool: when it is moved to another primary, loses or regains a standby, or is replaced.
 internal sealed partial class RepairStateMachine
 {
+    /// <summary>pgpool rejects a request while it handles another one.</summary>
+    bool IsChangingRouters =>
+        _pending.Exists(one =>
+            one.Action is RepairAction.MoveRouter or RepairAction.AttachStandby or RepairAction.DetachStandby
+        );
+
     /// <summary>Leads pgpool to the open primary. Reports from before a move do not count.</summary>
     void MoveRouters(Member member, ServerRepair server)
     {
@@ -40,6 +46,28 @@ internal sealed partial class RepairStateMachine
             ? RepairAuthority.Approval
             : AuthorityOver(member);
 
+    /// <summary>Detaches silent standbys in the pgpools that hang. The gate allows that only under protect.</summary>
+    void DetachStandbys()
+    {
+        foreach (var member in View.Unreachable)
+        {
+            var pgpools = SilentStandby.FindWaitingPgpools(View, member);
+            if (pgpools.Count == 0 || IsChangingRouters || FindOpenPrimary() is not { } keep)
+                continue;
+            var server = RepairCaseFinder.TargetOnAnyTimeline(View, member);
+            if (SilentStandby.IsDue(member, Find(server).Last(RepairAction.DetachStandby), pgpools, _now))
+                Begin(
+                    new(RepairAction.DetachStandby, RepairAuthority.Automation, server, keep)
+                    {
+                        Pgpools = pgpools,
+                        Reason =
+                            $"New sessions hang at pgpool ({string.Join(", ", pgpools)}), and the standby {member.Id} "
+                            + "does not respond.",
+                    }
+                );
+        }
+    }
+
     /// <summary>Attaches detached standbys under protect. After a split, the plan does that.</summary>
     void AttachStandbys()
     {
@@ -59,10 +87,9 @@ internal sealed partial class RepairStateMachine
                 : DetachedStandby.MayStillBe(View, id) ? known.DetachedSince
                 : null;
             var server = _servers[index] = known with { DetachedSince = since };
-            // pgpool rejects a request while it handles another one.
             if (
                 detached.Contains(id)
-                && !_pending.Exists(one => one.Action is RepairAction.MoveRouter or RepairAction.AttachStandby)
+                && !IsChangingRouters
                 && FindOpenPrimary() is { } keep
                 && DetachedStandby.IsDue(server, keep, _now)
             )

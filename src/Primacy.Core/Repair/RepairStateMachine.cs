@@ -45,11 +45,12 @@ internal sealed partial class RepairStateMachine
         new RepairStateMachine(state, inputs, now).Step();
 
     /// <summary>
-    /// Checks for a fence, a recent promotion, or a router that has missed one or may serve no client. Without them, a
-    /// split and an order, a step does nothing.
+    /// Checks for a fence, a recent promotion, or a router that has missed one, may serve no client or waits for a
+    /// standby. Without them, a split and an order, a step does nothing.
     /// </summary>
     public static bool HasWork(ClusterView view, RepairOptions options, PodStates pods = default) =>
         pods.Routers.Any(pod => RouterReplacement.IsSuspect(view, pod))
+        || view.Unreachable.Any(one => SilentStandby.FindWaitingPgpools(view, one).Count > 0)
         || view.Members.Any(one =>
             one.State is { } state
             && (
@@ -84,6 +85,7 @@ internal sealed partial class RepairStateMachine
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
         NotifyMissingGaps();
+        DetachStandbys();
         AttachStandbys();
         ReplaceRouters();
         return new(

@@ -168,7 +168,7 @@ public sealed class DetachedStandbyTests
         return found;
     }
 
-    static RepairStep Step(
+    internal static RepairStep Step(
         RepairState state,
         SplitCluster cluster,
         int second,

@@ -16,6 +16,8 @@ sealed record SplitCluster
 
     public EquatableArray<ManagerReport> Claims { get; init; }
 
+    public EquatableArray<AddressReport> Addresses { get; init; }
+
     public EquatableArray<WalComparison> Comparisons { get; init; } = [Forked("a", "b", 0x5000, 0)];
 
     public EquatableArray<TimelineHistory> Histories { get; init; }
@@ -40,6 +42,7 @@ sealed record SplitCluster
             new SupplementaryEvidence
             {
                 ManagerReports = Claims,
+                Addresses = Addresses,
                 WalComparisons = Comparisons,
                 TimelineHistories = Histories,
             }
@@ -105,6 +108,7 @@ sealed record SplitCluster
             At = at,
             Members = [.. Members.Select(one => one with { Newest = one.Newest! with { At = at } })],
             Claims = [.. Claims.Select(one => one with { At = at })],
+            Addresses = [.. Addresses.Select(one => one with { At = at })],
             Comparisons = [.. Comparisons.Select(one => one with { At = at })],
         };
 

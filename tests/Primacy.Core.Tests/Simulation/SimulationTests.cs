@@ -55,6 +55,10 @@ public sealed class SimulationTests
     public void Outages_are_paged_in_time_truthfully_and_few_times() => Run("outage", Seed, Count / 10);
 
     [Fact]
+    public void Only_a_silent_standby_for_which_pgpool_waits_is_detached() =>
+        Run("silent-standby", Seed, Math.Max(6, Count / 32));
+
+    [Fact]
     public void Following_the_advice_ends_all_alerts_and_hides_no_loss() => Run("advice", Seed, Count / 8);
 
     [Fact]
@@ -65,11 +69,12 @@ public sealed class SimulationTests
     [Trait("Category", "Slow")]
     public void Protection_reaches_every_phase_and_effect()
     {
-        var inPods = Enumerable
+        var withPgpool = Enumerable
             .Range(1, 3)
             .Select(Protection.ProtectionHistory.RunTraffic)
-            .Concat(Enumerable.Range(1, 8).Select(Protection.ProtectionHistory.RunRouter));
-        var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).Concat(inPods).ToArray();
+            .Concat(Enumerable.Range(1, 8).Select(Protection.ProtectionHistory.RunRouter))
+            .Append(Protection.ProtectionHistory.RunSilentStandby(0));
+        var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).Concat(withPgpool).ToArray();
 
         Assert.Equal(Enum.GetValues<Repair.LoserPhase>(), runs.SelectMany(run => run.Phases).Distinct().Order());
         Assert.Equal(Enum.GetValues<Repair.RepairAction>(), runs.SelectMany(run => run.Actions).Distinct().Order());

@@ -63,6 +63,10 @@ internal sealed partial class EffectExecutor(
                 effect,
                 await router.ReattachAsync(view, server.Instance, keep.Instance, objection, stop)
             ),
+            (RepairAction.DetachStandby, { } keep, _) => ResultOf(
+                effect,
+                await router.DetachAsync(view, server.Instance, keep.Instance, effect.Pgpools, objection, stop)
+            ),
             (RepairAction.MoveRouter, { } keep, _) => ResultOf(
                 effect,
                 view.InPods

@@ -89,6 +89,7 @@ sealed class SimulatedEvidenceCollector
                 : untried with
                 {
                     Error = "does not respond in time",
+                    HasTimedOut = true,
                     IsQueued = isQueued,
                 };
             login = login with { At = _clock.Now };

@@ -52,6 +52,15 @@ sealed class ProtectedCluster : ISimulatedManager
             },
         };
 
+    /// <summary>Creates hosts behind a pgpool that Primacy may change.</summary>
+    public static ProtectedCluster BehindPgpool(ProtectionHistory history) =>
+        new(history, "orders")
+        {
+            Stack = SimulatedStack.Pgpool,
+            HasHeartbeat = false,
+            Configuration = new(RepairMode.Protect, new()) { Managers = new(true, HaManagers.None, 1) },
+        };
+
     /// <summary>Creates a cluster whose losers stay fenced, because it has no manager and may lose no commit.</summary>
     public static ProtectedCluster WithoutRejoins(ProtectionHistory history) =>
         new(history, "orders", history.Scheduler.Random.Next(3, 6))
@@ -97,8 +106,10 @@ sealed class ProtectedCluster : ISimulatedManager
     /// <summary>True if the pcp port of a pgpool in a pod is open.</summary>
     public bool HasPcp { get; set; }
 
-    /// <summary>The pod of pgpool; null if only its choice of a primary is simulated.</summary>
+    /// <summary>The pgpool; null if only its choice of a primary is simulated.</summary>
     public SimulatedPgpool? Pgpool { get; set; }
+
+    public bool HasPgpoolPod => Pgpool is not null && Stack is SimulatedStack.Pods;
 
     /// <summary>Logs in at the application's address; null if none is configured.</summary>
     public Func<SimulatedLogin>? Address { get; set; }

@@ -80,6 +80,18 @@ sealed class ProtectionHistory : ISimulationResult
         return Run(history, RouterEpisode.LengthMilliseconds);
     }
 
+    /// <summary>Runs one <see cref="SilentStandbyEpisode"/>.</summary>
+    public static ProtectionHistory RunSilentStandby(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.BehindPgpool(history);
+        var pgpool = cluster.Pgpool = new(history.Scheduler, cluster) { Source = "address" };
+        cluster.Address = () => new(pgpool.AcceptsClients ? cluster.Target : null);
+        history.Services.Add(new(history, "first", [cluster]));
+        new SilentStandbyEpisode(history, cluster, pgpool).Begin(seed);
+        return Run(history, SilentStandbyEpisode.LengthMilliseconds);
+    }
+
     /// <summary>Runs one <see cref="SecondFailureEpisode"/>.</summary>
     public static ProtectionHistory RunSecondFailure(int seed)
     {

@@ -42,10 +42,17 @@ sealed class SimulatedPgpool
     /// <summary>True if Primacy cannot reach it, while clients can.</summary>
     public bool IsHidden { get; set; }
 
+    /// <summary>A server whose packets are lost. New sessions hang while it is attached.</summary>
+    public SimulatedServer? CutOff { get; set; }
+
+    public string Source { get; init; } = "manager";
+
     /// <summary>The times at which its pod was deleted.</summary>
     public List<long> Deletions { get; } = [];
 
     public bool CarriesCommits => IsRunning && _primary is not null && !_attached.Any(one => one.IsFrozen);
+
+    public bool AcceptsClients => CarriesCommits && !IsFull && !_attached.Any(one => one == CutOff);
 
     public bool IsReady => !IsBroken && Now - _acceptedAt < UnreadyMilliseconds;
 
@@ -55,11 +62,16 @@ sealed class SimulatedPgpool
 
     bool IsRunning => !IsBroken && Now - _createdAt > StartMilliseconds;
 
-    bool AcceptsClients => CarriesCommits && !IsFull;
-
     public bool HasName(SimulatedServer server) => _pods.TryGetValue(server, out var pod) && Now >= pod.NamedAt;
 
     public void Detach(SimulatedServer server) => _attached.Remove(server);
+
+    public void DetachSilent(SimulatedServer standby)
+    {
+        Require(standby != _primary, $"12: pgpool's primary {standby.Name} is detached");
+        Require(standby == CutOff, $"12: {standby.Name} is detached although pgpool reaches it");
+        Detach(standby);
+    }
 
     public bool IsAttached(SimulatedServer server) => _attached.Contains(server);
 
@@ -74,7 +86,7 @@ sealed class SimulatedPgpool
 
     public PodStates ReadPods(DateTimeOffset now) =>
         new(
-            [new(Name, "manager", IsReady, now.AddMilliseconds(_createdAt - Now))],
+            [new(Name, Source, IsReady, now.AddMilliseconds(_createdAt - Now))],
             [
                 .. from pod in _pods
                 where Now >= pod.Value.ReadyAt
@@ -88,7 +100,7 @@ sealed class SimulatedPgpool
         return new()
         {
             Manager = "pgpool",
-            Source = "manager",
+            Source = Source,
             At = default,
             IsRouter = true,
             CanBeMoved = _cluster.HasPcp,

@@ -33,7 +33,7 @@ sealed class SimulatedWorker : IWatchObserver
         if (cluster.Address is { } route)
             collector.WatchAddress(route);
         var noise = Scheduler.Chance(0.5) ? new ProbeNoise(0, 0) : new ProbeNoise(Lost: 0.01, Late: 0.05);
-        Watcher = new(Scheduler, cluster.Model, _clock, collector, this, noise) { InPods = cluster.Pgpool is not null };
+        Watcher = new(Scheduler, cluster.Model, _clock, collector, this, noise) { InPods = cluster.HasPgpoolPod };
         _checks = new(Scheduler, this);
     }
 
@@ -54,7 +54,7 @@ sealed class SimulatedWorker : IWatchObserver
     public RepairContext Context =>
         Cluster.Configuration with
         {
-            Pods = Cluster.Pgpool?.ReadPods(_clock.Now) ?? default,
+            Pods = Cluster.HasPgpoolPod ? Cluster.Pgpool!.ReadPods(_clock.Now) : default,
             IsFollower = !Service.IsLeader,
             Incident = Incident,
             VetoedBy = _vetoed is not null && _vetoed == Incident ? "the operator" : null,
@@ -186,7 +186,7 @@ sealed class SimulatedWorker : IWatchObserver
         var server = Cluster[effect.Server.Instance];
         return _newest is { View: var view }
             && RepairGate.Recheck(effect, Context, view) is null
-            && SimulatedWalReader.Answers(server)
+            && (effect.Action is RepairAction.DetachStandby || SimulatedWalReader.Answers(server))
             && Scenarios.ObservationBuilder.ServerTime(server.StartedAtMilliseconds) == effect.Server.StartedAt;
     }
 
@@ -207,6 +207,9 @@ sealed class SimulatedWorker : IWatchObserver
                 return Move(Cluster[keep.Instance]);
             case { Action: RepairAction.AttachStandby, Keep: { } keep }:
                 return Cluster.Pgpool!.Attach(server, Cluster[keep.Instance]) ? EffectStatus.Done : EffectStatus.Failed;
+            case { Action: RepairAction.DetachStandby }:
+                Cluster.Pgpool!.DetachSilent(server);
+                return EffectStatus.Done;
             case { Action: RepairAction.ReplaceRouter }:
                 Cluster.Pgpool!.Replace(server);
                 return EffectStatus.Done;

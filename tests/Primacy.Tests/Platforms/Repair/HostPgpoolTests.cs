@@ -110,7 +110,7 @@ public sealed class HostPgpoolTests : IAsyncDisposable
             await _lab.DisposeAsync();
     }
 
-    static async Task WriteSecretAsync(string path, string text)
+    internal static async Task WriteSecretAsync(string path, string text)
     {
         await File.WriteAllTextAsync(path, $"{text}\n", Cancellation);
         if (!OperatingSystem.IsWindows())
