@@ -33,6 +33,9 @@ internal enum CauseCode
     /// <summary>no-primary: Patroni cannot read its DCS, or that no longer lets the leader's lock expire.</summary>
     DcsUnavailable,
 
+    /// <summary>no-primary: repmgrd has no majority without these members, which do not respond.</summary>
+    MajorityLost,
+
     /// <summary>no-primary: a standby was promoted since, and these old primaries may still accept writes.</summary>
     SilentPrimaryReplaced,
 

@@ -135,6 +135,12 @@ internal sealed record ReportedMember(string Name, string? Host, int? Port, Serv
     /// <summary>The command that attaches it in pgpool; null unless it is detached. This is not stored.</summary>
     public string? AttachCommand { get; init; }
 
+    /// <summary>
+    /// The name of the node that an active standby or witness follows in repmgr's records; otherwise null. This is not
+    /// stored.
+    /// </summary>
+    public string? Upstream { get; init; }
+
     /// <summary>The parameters in repmgr's record, such as "user=repmgr", without address and password.</summary>
     public EquatableArray<string> Login { get; init; }
 }

@@ -21,6 +21,7 @@ internal sealed class RepmgrClient(
     /// </summary>
     static readonly string Query = $"""
         SELECT node_name::text, type::text, active, left(conninfo, 2000), greatest(priority, 0),
+            (SELECT upstream.node_name::text FROM repmgr.nodes AS upstream WHERE upstream.node_id = nodes.upstream_node_id),
             has_function_privilege(to_regprocedure('repmgr.repmgrd_is_paused()')::oid, 'EXECUTE'),
             has_function_privilege(to_regprocedure('repmgr.repmgrd_is_running()')::oid, 'EXECUTE')
         FROM repmgr.nodes ORDER BY node_id LIMIT {MembersMax}
@@ -84,6 +85,7 @@ internal sealed class RepmgrClient(
         )
         {
             Priority = int.TryParse(row[4], CultureInfo.InvariantCulture, out var priority) ? priority : null,
+            Upstream = isActive && row[5] is { } upstream ? UntrustedText.Sanitize(upstream) : null,
             Login = ReadLogin(conninfo),
         };
     }

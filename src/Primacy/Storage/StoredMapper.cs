@@ -208,6 +208,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ReportedMember.HasFailedToStart))]
     [MapperIgnoreTarget(nameof(ReportedMember.Login))]
     [MapperIgnoreTarget(nameof(ReportedMember.AttachCommand))]
+    [MapperIgnoreTarget(nameof(ReportedMember.Upstream))]
     private static partial ReportedMember ToMember(StoredReportedMember stored);
 
     private static partial StoredDivergedMember ToStored(DivergedMember diverged);

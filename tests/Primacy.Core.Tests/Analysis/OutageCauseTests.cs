@@ -1,3 +1,4 @@
+using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 using Primacy.Repair;
 using Primacy.Scenarios;
@@ -70,6 +71,46 @@ public sealed class OutageCauseTests
         var verdict = Crash("claim repmgr stopped=b a=primary", "c refused").Assessment.Headline;
 
         Assert.StartsWith("repmgrd does not run on b", verdict.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("b=standby c=standby voters=b,c", "c refused", true)]
+    [InlineData("b=standby c=standby voters=b,c", "c standby tl=1 lsn=0/3000", false)]
+    // A server that only rejects Primacy may admit repmgrd.
+    [InlineData("b=standby c=standby voters=b,c", "c authentication", false)]
+    // Primacy does not probe the witness, which gives b a majority.
+    [InlineData("b=standby c=standby w=witness voters=b,c,w", "c refused", false)]
+    // An inactive or cascading standby does not vote.
+    [InlineData("b=standby c=standby voters=b", "c refused", false)]
+    [InlineData("b=standby c=standby voters=b,c age=31s", "c refused", false)]
+    public void Outage_UnderRepmgr_NamesALostMajority_OnlyIfHalfOfTheVotersAreSilent(
+        string nodes,
+        string c,
+        bool isLost
+    )
+    {
+        var verdict =
+            Crash($"claim repmgr a=primary {nodes}", c).Assessment.Of(VerdictCode.NoPrimary) as Detection.Present;
+
+        Assert.Equal(isLost, verdict?.Verdict.Has(CauseCode.MajorityLost) is true);
+        Assert.Equal(
+            isLost,
+            verdict?.Verdict.Summary.StartsWith("repmgrd needs a majority", StringComparison.Ordinal) is true
+        );
+    }
+
+    [Theory]
+    [InlineData("claim repmgr a=primary b=standby c=standby voters=b,c", "Do not wait for repmgrd")]
+    [InlineData("claim repmgr a=primary paused", "Check the cause that the summary names.")]
+    [InlineData("claim repmgr a=primary", "Give an HA manager time")]
+    public void Outage_OfTwoSilentMembers_AdvisesWaiting_OnlyIfAPromotionCanFollow(string report, string advice)
+    {
+        var view = Crash(report, "a timed-out", "b standby of=a tl=1 lsn=0/4000", "c timed-out").View;
+
+        var next = IncidentStatus.Of("orders", NoPrimary.DescribeSilence(view, "and the address fails")).Next;
+
+        Assert.StartsWith(advice, next, StringComparison.Ordinal);
+        Assert.EndsWith("Promote no standby by hand while the primary may still run.", next, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -232,6 +232,7 @@ sealed class EvidenceLines(ScenarioCluster cluster)
                 },
                 current.Age
             ),
+            ["voters", var names] => (WithVoters(current.Report, names.Split(',')), current.Age),
             ["stopped", var member] => (current.Report with { Source = member, IsStopped = true }, current.Age),
             ["max-lag", var bytes] => (
                 current.Report with
@@ -260,6 +261,19 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ),
             _ => throw new ScenarioException($"claim: unknown setting '{word}'."),
         };
+
+    /// <summary>Registers the named servers as direct followers of the reported primary.</summary>
+    static ManagerReport WithVoters(ManagerReport report, string[] names)
+    {
+        var primary = report.Members.Single(one => one.Role is ServerRole.Primary).Name;
+        return report with
+        {
+            Members =
+            [
+                .. report.Members.Select(one => names.Contains(one.Name) ? one with { Upstream = primary } : one),
+            ],
+        };
+    }
 
     /// <summary>Parses "node1@a": a server that the manager calls node1, at the address of member a.</summary>
     static ReportedMember ParseMember(string name, string state) =>

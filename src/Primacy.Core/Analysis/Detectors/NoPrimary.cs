@@ -64,6 +64,11 @@ internal static class NoPrimary
         verdict.Has(CauseCode.DcsUnavailable)
             ? "Check the cause in the DCS, as with 'etcdctl endpoint health', and start its members that are down. "
                 + "Patroni chooses a leader when the DCS has a quorum."
+        : verdict.Has(CauseCode.MajorityLost)
+            ? "Do not wait for repmgrd, which does not repeat a cancelled election. Bring the last primary back. "
+                + "If you cannot, make sure that the members that do not respond are down and cannot return, and "
+                + "then promote the standby with the most WAL."
+        : IsOnlySilent(verdict) && verdict.Has(CauseCode.PromotionWithheld) ? "Check the cause that the summary names."
         : IsOnlySilent(verdict) ? "Give an HA manager time to fail over."
         : HasCause(verdict) || verdict.Primaries.Count > 0
             ? "Check the cause that the summary names; the cluster accepts no writes."

@@ -16,7 +16,43 @@ internal static class OutageCause
             if (FindRule(view, report) is { } rule)
                 return (rule, [withheld]);
         }
-        return FindStoppedRepmgrd(view) is { } stopped ? (stopped, [withheld]) : null;
+        if (FindStoppedRepmgrd(view) is { } stopped)
+            return (stopped, [withheld]);
+        foreach (var report in view.Evidence.ManagerReports.Where(one => one.IsFresh(view.At)))
+        {
+            if (FindLostMajority(view, report) is var (text, silent))
+                return (text, [withheld, new(CauseCode.MajorityLost, silent)]);
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// repmgrd promotes a standby only if that reaches more than half of the active nodes that follow the primary
+    /// directly, including itself and a witness (do_election in repmgrd-physical.c). Locations and
+    /// primary_visibility_consensus can only prevent a promotion. A node that is not probed counts as reachable.
+    /// </summary>
+    static (string Text, EquatableArray<InstanceId> Silent)? FindLostMajority(ClusterView view, ManagerReport report)
+    {
+        if (report.Members.Where(one => one.Role is ServerRole.Primary).ToArray() is not [var primary])
+            return null;
+        Member?[] voters = [.. report.Members.Where(one => one.Upstream == primary.Name).Select(view.FindMember)];
+        InstanceId[] candidates = [.. view.Standbys.Where(voters.Contains).Select(one => one.Id)];
+        EquatableArray<InstanceId> silent = [.. voters.OfType<Member>().Where(IsGone).Select(one => one.Id)];
+        if (candidates is [] || view.FindMember(primary) is not { State: null } || 2 * silent.Count < voters.Length)
+            return null;
+        return (
+            $"repmgrd needs a majority of the primary's {voters.Length} standbys and witnesses, and so cannot promote "
+                + $"{string.Join(" or ", candidates)} without {HumanReadable.List(silent)}, which Primacy cannot reach.",
+            silent
+        );
+
+        // A server that rejects Primacy may admit repmgrd, and one that is starting soon will.
+        static bool IsGone(Member member) =>
+            member.Newest?.Failure
+                is ProbeFailure.Refused
+                    or ProbeFailure.TimedOut
+                    or ProbeFailure.Unreachable
+                    or ProbeFailure.NameNotFound;
     }
 
     /// <summary>While the repmgrd of another standby runs, that standby can still be promoted.</summary>

@@ -42,6 +42,7 @@ public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
             Assert.Equal(RepmgrCluster.NameOf(primary), Assert.Single(report.Primaries()).Name);
             Assert.Equal("primary, active", Assert.Single(report.Primaries()).State);
             Assert.All(report.Members, member => Assert.Equal(100, member.Priority));
+            Assert.Equal(2, report.Members.Count(member => member.Upstream == RepmgrCluster.NameOf(primary)));
             Assert.All(
                 report.Members,
                 member => Assert.Equal(["user=repmgr", $"dbname={RepmgrCluster.Database}"], member.Login)

@@ -18,7 +18,7 @@ public sealed class BitnamiServiceTests(PgpoolFixture fixture, ControlPlaneFixtu
     /// <summary>The metadata table of repmgr 5. Other tests use a real repmgr.</summary>
     const string Nodes =
         "CREATE SCHEMA repmgr; CREATE TABLE repmgr.nodes (node_id int, node_name text, type text, active bool, "
-        + "conninfo text, priority int DEFAULT 100); "
+        + "conninfo text, priority int DEFAULT 100, upstream_node_id int); "
         + "INSERT INTO repmgr.nodes VALUES (1000, 'story-pg-0', 'primary', true, 'host=story-pg-0.pg'); "
         + $"GRANT USAGE ON SCHEMA repmgr TO {LabCluster.MonitorRole}; "
         + $"GRANT SELECT ON repmgr.nodes TO {LabCluster.MonitorRole}";
