@@ -98,7 +98,10 @@ internal sealed record ManagerReport
     /// </summary>
     public string? DcsError { get; init; }
 
-    /// <summary>True if a leader is still listed, although it has not confirmed its lock for longer than ttl.</summary>
+    /// <summary>
+    /// True if a leader is still listed, although it has not confirmed its lock for longer than
+    /// <see cref="FailoverRules.LockAgeMax"/>.
+    /// </summary>
     public bool IsLockOverdue { get; init; }
 
     /// <summary>Servers known to the manager.</summary>

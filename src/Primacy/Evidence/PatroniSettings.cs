@@ -13,7 +13,7 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
     const long LagBytesDefault = 1024 * 1024;
     const long TtlSecondsDefault = 30;
 
-    /// <summary>etcd renews all leases when it elects another leader of its own, which takes some seconds.</summary>
+    /// <summary>The time that an election of etcd, and the expiry of a lease, may take.</summary>
     static readonly TimeSpan ExpiryDelayMax = TimeSpan.FromSeconds(10);
 
     TimeSpan Ttl => TimeSpan.FromSeconds(Math.Clamp(Number("ttl") ?? TtlSecondsDefault, 0, int.MaxValue));
@@ -26,7 +26,8 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
             IsOn("synchronous_mode") ? (IsOn("synchronous_mode_strict") ? 1 : 0) : null,
             IsOn("synchronous_mode"),
             (ulong)Math.Max(0, Number("maximum_lag_on_failover") ?? LagBytesDefault),
-            Ttl + ExpiryDelayMax
+            // etcd renews all leases when it elects a leader of its own, which may be just before the lock expires.
+            (2 * Ttl) + ExpiryDelayMax
         );
 
     public bool IsOn(string name) => Text(name)?.ToLowerInvariant() is "true" or "on" or "yes" or "1" or "quorum";

@@ -48,6 +48,13 @@ public sealed class PatroniCauseTests : IAsyncLifetime
         await _cluster.FreezeManagerAsync(1, Cancellation);
         await _cluster.CrashAsync(1, Cancellation);
 
+        // After an election of etcd, a lock can last that long with a quorum, too.
+        var renewedLockEnd = TimeProvider.System.GetUtcNow().AddSeconds(2 * 20);
+        await ObserveUntilAsync(step =>
+        {
+            Assert.False(step.Assessment.Headline.Has(CauseCode.DcsUnavailable), step.Assessment.Headline.Summary);
+            return step.View.At > renewedLockEnd;
+        });
         var verdict = await FindAsync(VerdictCode.NoPrimary, CauseCode.DcsUnavailable);
         Assert.Contains("probably has no quorum", verdict.Summary, StringComparison.Ordinal);
         Assert.Equal([new InstanceId("node-1")], verdict.Find(CauseCode.DcsUnavailable)!.Subjects);
