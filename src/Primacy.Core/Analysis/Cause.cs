@@ -36,6 +36,9 @@ internal enum CauseCode
     /// <summary>no-primary: repmgrd has no majority without these members, which do not respond.</summary>
     MajorityLost,
 
+    /// <summary>standby-on-losing-branch: this standby is past a promotion, and a rejoin repairs it.</summary>
+    RejoinPossible,
+
     /// <summary>no-primary: a standby was promoted since, and these old primaries may still accept writes.</summary>
     SilentPrimaryReplaced,
 

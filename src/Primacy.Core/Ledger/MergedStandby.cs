@@ -8,7 +8,7 @@ namespace Primacy.Ledger;
 /// <summary>The next step for a diverged standby whose rows are all back, as after a failed pg_rewind.</summary>
 internal static class MergedStandby
 {
-    /// <summary>Replaces the advice to save its rows. The step of an open loss stays.</summary>
+    /// <summary>Replaces the advice to save its rows. A rejoin, and the step of an open loss, stay.</summary>
     /// <param name="losses">The open and closed losses of the cluster.</param>
     public static IncidentStatus Apply(
         IncidentStatus status,
@@ -19,6 +19,7 @@ internal static class MergedStandby
     {
         if (
             headline is not { Code: VerdictCode.StandbyOnLosingBranch, Subjects: [var standby] }
+            || headline.Has(CauseCode.RejoinPossible)
             || losses.Any(one => one.ResolvedAt is null)
         )
             return status;

@@ -14,8 +14,10 @@ internal static class StandbyOnLosingBranch
         new("standby-on-losing-branch", Severity.Critical, Detect)
         {
             Title = VerdictTitles.OfSubjects("has diverged", "have diverged"),
-            NextStep = _ =>
-                "Save the standby's rows with 'primacy divergence CLUSTER --export DIR', and only then rebuild it.",
+            NextStep = verdict =>
+                verdict.Find(CauseCode.RejoinPossible) is { Subjects: [var standby] }
+                    ? $"Rejoin {standby} as the summary describes, which saves its rows first."
+                    : "Save the standby's rows with 'primacy divergence CLUSTER --export DIR', and only then rebuild it.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
@@ -116,8 +118,29 @@ internal static class StandbyOnLosingBranch
         }
     }
 
+    /// <summary>
+    /// Returns a standby that was ahead of the promoted server, with the command that rejoins it; otherwise null. That
+    /// command finds the divergence by the timelines, and cannot run under Patroni or in a pod.
+    /// </summary>
+    static (InstanceId Standby, string Advice)? FindRejoin(ClusterView view, LosingBranchStandby[] found)
+    {
+        if (
+            view
+                is not {
+                    Platform: ClusterPlatform.Hosts or ClusterPlatform.Repmgr,
+                    Primaries: [{ State.IsFenced: false } primary]
+                }
+            || Array.Find(found, one => one.IsProven && one.Member.KnownTimeline < primary.KnownTimeline)
+                is not { Member.Id: var standby }
+        )
+            return null;
+        var login = RejoinLogin.Of(view, standby, primary.Instance);
+        return (standby, $" {PlatformAdvice.Rejoin(view.Platform, standby, primary.Instance, login)}");
+    }
+
     static Verdict Describe(ClusterView view, LosingBranchStandby[] found)
     {
+        var rejoin = FindRejoin(view, found);
         var names = found.Select(f => f.Member.Id).ToEquatableArray();
         var isProven = found.Any(f => f.IsProven);
         return new()
@@ -127,7 +150,9 @@ internal static class StandbyOnLosingBranch
                 $"{HumanReadable.List(names)} {(isProven ? "" : "perhaps ")}"
                 + $"{(names.Count == 1 ? "is" : "are")} on the losing branch: reads return data that the primary "
                 + "does not have, and a promotion would bring it back."
-                + ReplayedFence.Describe(view, [.. found.Select(f => f.Member)]),
+                + ReplayedFence.Describe(view, [.. found.Select(f => f.Member)])
+                + rejoin?.Advice,
+            Causes = rejoin is { Standby: var standby } ? [new(CauseCode.RejoinPossible, [standby])] : [],
             Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
             Subjects = names,
             LazyEvidence = () =>
