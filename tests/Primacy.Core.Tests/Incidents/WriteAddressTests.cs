@@ -397,8 +397,20 @@ public sealed class WriteAddressTests
         Assert.StartsWith(finding, page.Summary, StringComparison.Ordinal);
         Assert.Equal(
             finding.StartsWith("Clients", StringComparison.Ordinal),
-            page.Summary.Contains("restart it", StringComparison.Ordinal)
+            page.Summary.Contains("restart it with -D", StringComparison.Ordinal)
         );
+    }
+
+    [Fact]
+    public void Pgpool_IsListedAsAnAddressOfTheApplication_NamesASilentStandbyAllTheSame()
+    {
+        Pass(10, "a", "claim pgpool a=primary b=standby c=standby");
+        _reports = [new(_step.View.Evidence.ManagerReports[0].Source, AddressOrigin.Configured)];
+        Pass(10, "a");
+
+        Pass(15, Hanging, "c timed-out");
+
+        Assert.Contains("may be waiting for c", Page.Summary, StringComparison.Ordinal);
     }
 
     void Pass(double seconds, string? target = null, params string[] changes)

@@ -76,7 +76,7 @@ internal static class AddressFaults
     {
         var broken = FindBroken(view);
         var fault =
-            isWritten && broken.All(one => IsBusyPooler(one, primary))
+            isWritten && broken.All(one => IsBusyPooler(view, one, primary))
                 ? DescribeBusyPooler(broken[0], primary)
                 : Describe(view, primary, broken, areWritesSeen: true);
         return fault with { FurtherCauses = [.. fault.FurtherCauses, new(CauseCode.WritesContinue, [primary.Id])] };
@@ -91,11 +91,11 @@ internal static class AddressFaults
             ? ("New sessions fail at", "They also fail at", "has had writes since, on open sessions or by another way")
             : ("Clients cannot write through", "Neither can they through", "accepts writes");
         var findings = broken.Select(one => $"{(one == first ? opening : sequel)} {one.Name}: it {one.Sentence}.");
-        var advice = (first.Report.Origin, areWritesSeen) switch
+        var advice = (IsPgpool(view, first), areWritesSeen) switch
         {
             _ when link is not null => link.Text,
-            (AddressOrigin.Pgpool, false) => RouterUnavailable.Remedy,
-            (AddressOrigin.Pgpool, true) => "Read pgpool's log. A restart would end the sessions that still work.",
+            (true, false) => RouterUnavailable.Remedy,
+            (true, true) => "Read pgpool's log. A restart would end the sessions that still work.",
             _ => $"Check the proxy, pooler, virtual address or DNS name that has to lead to {primary.Id}.",
         };
         return new(primary.Id, $"{string.Join(' ', findings)} {primary.Id} {state}. {advice}", CauseCode.AddressFails)
@@ -116,9 +116,15 @@ internal static class AddressFaults
             Causes = [.. page.Causes, new(CauseCode.AwaitsAddress, fault.Subjects)],
         };
 
+    /// <summary>A configured pgpool may be listed in writeAddresses, too.</summary>
+    static bool IsPgpool(ClusterView view, AddressStatus address) =>
+        address.Report.Origin is AddressOrigin.Pgpool
+        || view.Evidence.ManagerReports.Any(one => one.IsRouter && one.Source == address.Report.Address);
+
     /// <summary>A paused pooler makes statements wait, too, but it has no session on the primary.</summary>
-    static bool IsBusyPooler(AddressStatus address, Member primary) =>
-        address.Report is { IsQueued: true, Origin: not AddressOrigin.Pgpool }
+    static bool IsBusyPooler(ClusterView view, AddressStatus address, Member primary) =>
+        address.Report.IsQueued
+        && !IsPgpool(view, address)
         && (
             address.Report.LastPrimary?.ClientHost is not { } pooler
             || primary.State!.Usage?.ClientHosts?.Contains(pooler) is not false
@@ -136,7 +142,7 @@ internal static class AddressFaults
 
     /// <summary>Returns the standbys for which the addresses may be waiting, if all are pgpools that hang.</summary>
     static EquatableArray<InstanceId> FindSilentStandbys(ClusterView view, AddressStatus[] broken) =>
-        broken.All(one => one.Report is { Origin: AddressOrigin.Pgpool, HasTimedOut: true })
+        broken.All(one => one.Report.HasTimedOut && IsPgpool(view, one))
             ? [.. view.Unreachable.Where(one => one.Newest?.Failure is ProbeFailure.TimedOut).Select(one => one.Id)]
             : [];
 
@@ -147,7 +153,8 @@ internal static class AddressFaults
         var text =
             $"New sessions hang at {pgpool.Name}, which may be waiting for {names}: Primacy gets no response from "
             + $"there either. {primary.Id} accepts writes. If pgpool's own host is up, its open sessions may still work: "
-            + $"detach {names} with pcp_detach_node. Do not restart pgpool before that, because its start would hang, too.";
+            + $"detach {names} with pcp_detach_node, which runs failover_command. Do not restart pgpool before that, "
+            + "because its start would hang, too. If new sessions still hang afterwards, restart it without -D.";
         return new(primary.Id, text, CauseCode.AddressFails) { FurtherCauses = [new(CauseCode.LoginsFail, silent)] };
     }
 
