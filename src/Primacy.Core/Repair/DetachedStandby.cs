@@ -54,7 +54,12 @@ internal sealed record DetachedStandby(Member Member, ManagerReport Router, Repo
         // A change of the primary detaches all standbys.
         if (server.Last(RepairAction.AttachStandby) is not { } last || last.Result.Effect.Keep != primary)
             return true;
-        return (now - last.EndedAt).Duration() >= PauseAfter(last.Failures);
+        // The pause respects the detachments of others, and not Primacy's own.
+        return (
+                server.Last(RepairAction.DetachStandby) is { Status: EffectStatus.Done } own
+                && own.EndedAt > last.EndedAt
+            )
+            || (now - last.EndedAt).Duration() >= PauseAfter(last.Failures);
     }
 
     /// <summary>Returns the time until the same request to pgpool is made again.</summary>

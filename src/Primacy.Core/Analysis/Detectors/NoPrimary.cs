@@ -65,9 +65,9 @@ internal static class NoPrimary
             ? "Check the cause in the DCS, as with 'etcdctl endpoint health', and start its members that are down. "
                 + "Patroni chooses a leader when the DCS has a quorum."
         : verdict.Has(CauseCode.MajorityLost)
-            ? "Do not wait for repmgrd, which does not repeat a cancelled election. Bring the last primary back. "
-                + "If you cannot, make sure that the members that do not respond are down and cannot return, and "
-                + "then promote the standby with the most WAL."
+            ? "Bring back the last primary, or the other members that do not respond. Do not wait for repmgrd once its "
+                + "log shows a cancelled election, which it does not repeat. Then make sure that those members are "
+                + "down and cannot return, and promote the standby with the most WAL."
         : IsOnlySilent(verdict) && verdict.Has(CauseCode.PromotionWithheld) ? "Check the cause that the summary names."
         : IsOnlySilent(verdict) ? "Give an HA manager time to fail over."
         : HasCause(verdict) || verdict.Primaries.Count > 0

@@ -120,7 +120,8 @@ internal static class StandbyOnLosingBranch
 
     /// <summary>
     /// Returns a standby that was ahead of the promoted server, with the command that rejoins it; otherwise null. That
-    /// command finds the divergence by the timelines, and cannot run under Patroni or in a pod.
+    /// command finds the divergence by the timelines, and cannot run in a pod, or under a manager that starts the
+    /// server itself. A primary that is silent may still be the one in service.
     /// </summary>
     static (InstanceId Standby, string Advice)? FindRejoin(ClusterView view, LosingBranchStandby[] found)
     {
@@ -128,8 +129,11 @@ internal static class StandbyOnLosingBranch
             view
                 is not {
                     Platform: ClusterPlatform.Hosts or ClusterPlatform.Repmgr,
-                    Primaries: [{ State.IsFenced: false } primary]
+                    Primaries: [{ State.IsFenced: false } primary],
+                    PossiblyWritablePrimaries: []
                 }
+            || primary.State!.Managers.HasFlag(HaManagers.PgAutoFailover)
+            || found.Any(one => ReplayedFence.IsOn(one.Member))
             || Array.Find(found, one => one.IsProven && one.Member.KnownTimeline < primary.KnownTimeline)
                 is not { Member.Id: var standby }
         )

@@ -30,7 +30,7 @@ public sealed class ObjectOwnersTests(ObjectOwnersTests.OwnedDatabase database)
             CREATE VIEW {schema}.{table} AS
             SELECT 1 node_id, '' node_name, '' AS type, true active, '' conninfo, 1 nodeid, '' nodename, '' nodehost,
                    1 nodeport, '' reportedstate, '' goalstate, 1 health, 'default' formationid, 0 groupid,
-                   100 priority
+                   100 priority, 1 upstream_node_id
              WHERE own.mark();
             GRANT SELECT ON {schema}.{table} TO PUBLIC; RESET ROLE
             """
