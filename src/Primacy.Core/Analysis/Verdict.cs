@@ -52,7 +52,8 @@ internal sealed record Verdict
     public bool IsSplitAtAddress => Code is VerdictCode.IsolatedPrimarySuspected && Has(CauseCode.AddressLeadsTo);
 
     /// <summary>True if there is evidence that writes fail.</summary>
-    public bool IsOutage => Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !IsUnconfirmed;
+    public bool IsOutage =>
+        Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !IsUnconfirmed && !Has(CauseCode.NoCommitSeen);
 
     /// <summary>True if writes are blocked because the application's address fails.</summary>
     public bool IsBlockedAtAddress => Code is VerdictCode.WritesBlocked && Has(CauseCode.AddressFails);

@@ -16,6 +16,9 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
     /// <summary>The last time after which a write is known to have ended; null if none was seen.</summary>
     public DateTimeOffset? WrittenAfter { get; init; }
 
+    /// <summary>The time at which the first write was seen while an address fails; null without one.</summary>
+    public DateTimeOffset? WitnessedAt { get; init; }
+
     public static PrimaryWrites? Update(PrimaryWrites? known, ClusterView view)
     {
         if (
@@ -24,18 +27,28 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
                 is not [{ State.EndedTransactions: { } count, Newest.At: var at } primary]
         )
             return known;
-        return known?.Instance != primary.Id
-            ? new(primary.Id, count, at, at)
-            : known with
-            {
-                Count = count,
-                At = at,
-                WrittenAfter = count > known.Count ? known.At : known.WrittenAfter,
-            };
+        if (known?.Instance != primary.Id)
+            return new(primary.Id, count, at, at);
+        var writtenAfter = count > known.Count ? known.At : known.WrittenAfter;
+        var failingSince = FailingSince(view);
+        return known with
+        {
+            Count = count,
+            At = at,
+            WrittenAfter = writtenAfter,
+            WitnessedAt =
+                known.WitnessedAt > failingSince ? known.WitnessedAt
+                : writtenAfter > failingSince ? at
+                : null,
+        };
     }
 
     public PrimaryWrites Shift(TimeSpan step) =>
-        new(Instance, Count, At + step, Since + step) { WrittenAfter = WrittenAfter + step };
+        new(Instance, Count, At + step, Since + step)
+        {
+            WrittenAfter = WrittenAfter + step,
+            WitnessedAt = WitnessedAt + step,
+        };
 
     /// <summary>Limits the finding about a failing address to what both witnesses show.</summary>
     public Assessment Apply(Assessment assessment, EquatableArray<Incident> open, ClusterView view)
@@ -47,21 +60,35 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
         )
             return assessment;
         var incident = open.FirstOrDefault(one => one.Verdict.IsBlockedAtAddress);
-        var failingSince = AddressFaults.FindBroken(view).Min(one => one.Report.FailingSince) ?? view.At;
-        // What was seen before a restart of Primacy holds until new counts could have replaced it.
-        var lastWrite =
-            incident?.Verdict.Has(CauseCode.WritesContinue) is true ? WrittenAfter ?? Since
-            : WrittenAfter > failingSince ? WrittenAfter
-            : null;
-        if (lastWrite is null)
+        if (FindLastWrite(incident, view) is not { } lastWrite)
             return assessment;
         var isWritten = At - lastWrite < Delays.Address;
-        var finding = WritesBlocked.Describe(view, AddressFaults.DescribeBesideWrites(view, primary, isWritten));
-        var isWarning =
-            finding.Has(CauseCode.PoolerBusy)
-            || (isWritten && !HasOtherWay(view) && view.At - (incident?.Since ?? failingSince) < Delays.Settling);
+        var wasBusy = incident?.Verdict.Has(CauseCode.PoolerBusy) is true;
+        var finding = WritesBlocked.Describe(
+            view,
+            AddressFaults.DescribeBesideWrites(view, primary, isWritten, wasBusy)
+        );
+        var age = view.At - (incident?.Since ?? FailingSince(view));
+        var isWarning = finding.Has(CauseCode.PoolerBusy) || (isWritten && !HasOtherWay(view) && age < Delays.Settling);
         return assessment.WithFault(finding with { IsUnconfirmed = isWarning });
     }
+
+    /// <summary>Returns the time of the last write; null if none shows that only new sessions fail.</summary>
+    DateTimeOffset? FindLastWrite(Incident? incident, ClusterView view)
+    {
+        // What was seen before a restart of Primacy holds until new counts could have replaced it.
+        if (incident?.Verdict.Find(CauseCode.WritesContinue)?.Subjects.Contains(Instance) is true)
+            return WrittenAfter ?? Since;
+        // Clients commit again before the next login shows that an outage is over. So only a login that has begun
+        // after their write takes back what an outage has shown for the time of its alert.
+        var isTold = view.At - incident?.Since >= Delays.Address;
+        return WitnessedAt is { } seen && (!isTold || AddressFaults.FindBroken(view).All(one => one.Report.At > seen))
+            ? WrittenAfter
+            : null;
+    }
+
+    static DateTimeOffset? FailingSince(ClusterView view) =>
+        view.Evidence.Addresses.Where(one => one.HasWorked).Max(one => one.FailingSince);
 
     /// <summary>Writes that another address explains show nothing about the clients of the failing one.</summary>
     static bool HasOtherWay(ClusterView view) =>

@@ -37,8 +37,9 @@ internal static class Resolution
                 : $"{title}.";
         // A primary that was only cut off may have served the clients on its side, and its silence shows late.
         var effect =
-            resolved.Verdict.Has(CauseCode.MembersUnreachable) ? "No reachable member accepted writes for at least"
-            : WritesBlocked.SparesOpenSessions(resolved.Verdict) ? "New connections failed for at least"
+            WritesBlocked.SparesOpenSessions(resolved.Verdict) ? "New connections failed for at least"
+            : resolved.Verdict.Has(CauseCode.AwaitsAddress) ? "Writes failed for at least"
+            : resolved.Verdict.Has(CauseCode.MembersUnreachable) ? "No reachable member accepted writes for at least"
             : "Writes failed for at least";
         var loss = resolved switch
         {

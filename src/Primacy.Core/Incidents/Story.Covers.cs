@@ -29,7 +29,7 @@ internal sealed partial class Story
         // but has no part in a later outage.
         new(Code.NoPrimary, [Code.WritesBlocked])
         {
-            If = one => one.Finding.IsBlockedAtAddress && one.Story.GoesOn(one.Alert!),
+            If = one => one.Finding.IsBlockedAtAddress && one.Story.GoesOn(one.Alert!) && one.Story.FailsSinceFailover,
         },
         new(By: null, [Code.WritesBlocked])
         {
@@ -64,6 +64,11 @@ internal sealed partial class Story
                 && (one.Story.KeepsOpen(Code.NoPrimary) || one.Finding.Subjects.All(one.Story.WasSeenStopped)),
         },
     ];
+
+    bool FailsSinceFailover =>
+        AddressFaults
+            .FindBroken(view)
+            .All(one => one.Report.FailingSince <= view.Primaries.Max(LeadsSince) + Delays.Settling);
 
     bool LacksPrimary =>
         assessment.Of(Code.NoPrimary) is Detection.Present

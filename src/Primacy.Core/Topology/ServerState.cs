@@ -216,8 +216,8 @@ internal sealed record ConnectionUsage(
     /// <summary>The name of a client that uses a Unix socket.</summary>
     public const string LocalClient = "local";
 
-    /// <summary>The addresses of all clients; null if there are too many to list. They are not stored.</summary>
-    public EquatableArray<string>? ClientHosts { get; init; }
+    /// <summary>The addresses of clients that have lately begun or ended a statement. They are not stored.</summary>
+    public EquatableArray<string> ActiveHosts { get; init; }
 
     /// <summary>The <see cref="ClientCommit.Transaction"/> of each waiting session. They are not stored.</summary>
     public EquatableArray<uint> WaitingTransactions { get; init; }

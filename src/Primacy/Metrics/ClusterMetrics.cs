@@ -61,7 +61,7 @@ internal sealed class ClusterMetrics(
             {
                 // The headline of a cluster may be a verdict that no detector reported, if nothing could be proven.
                 var holds = snapshot.Assessment.Of(code) is Detection.Present found
-                    ? !found.Verdict.IsUnconfirmed
+                    ? !found.Verdict.IsUnconfirmed || snapshot.Incidents.Any(one => one.Code == code && one.IsOpenPage)
                     : snapshot.Assessment.Headline.Code == code;
                 writer.Sample(holds, ("cluster", cluster), ("verdict", code.Slug));
             }

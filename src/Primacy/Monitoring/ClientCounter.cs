@@ -12,9 +12,6 @@ internal sealed class ClientCounter(TimeProvider time)
 {
     const int EndedWaitsMax = 1024;
 
-    /// <summary>The query lists no more addresses of clients.</summary>
-    const int HostsMax = 32;
-
     /// <summary>A client that cancels its waits sooner still gets its work done.</summary>
     static readonly TimeSpan LongWait = TimeSpan.FromSeconds(1);
 
@@ -27,7 +24,7 @@ internal sealed class ClientCounter(TimeProvider time)
     public ClientUsage Read(ResultRow row)
     {
         var now = time.GetTimestamp();
-        var (sessions, hosts) = (ReadWords(row, 2), ReadWords(row, 8));
+        var sessions = ReadWords(row, 2);
         NoteEndedWaits(sessions);
         _countedAt = now;
         _waiting = sessions.ToDictionary(session => session, session => _waiting.GetValueOrDefault(session, now));
@@ -36,8 +33,8 @@ internal sealed class ClientCounter(TimeProvider time)
             row.GetInt32(0),
             new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds)
             {
-                ClientAddresses = Describe([.. hosts.Except([ConnectionUsage.LocalClient])]),
-                ClientHosts = hosts.Length < HostsMax ? hosts.ToEquatableArray() : (EquatableArray<string>?)null,
+                ClientAddresses = ReadAddresses(row),
+                ActiveHosts = [.. ReadWords(row, 13)],
                 WaitingTransactions = [.. _waiting.Keys.Select(ReadTransaction)],
                 EndedWaits = _endedWaits,
                 GuardRefusals = GuardStatement.Parse(row.Text(10)),
@@ -84,8 +81,10 @@ internal sealed class ClientCounter(TimeProvider time)
             | (row.GetBoolean(9) ? HaManagers.PgAutoFailover : HaManagers.None);
     }
 
-    static string? Describe(string[] addresses) =>
-        addresses is [] ? null : string.Join(", ", addresses.Take(4).Select((one, index) => index < 3 ? one : "…"));
+    static string? ReadAddresses(ResultRow row) =>
+        row.Text(8)?.Split(' ') is { } addresses
+            ? string.Join(", ", addresses.Select((address, index) => index < 3 ? address : "…"))
+            : null;
 
     static string[] ReadWords(ResultRow row, int column) => row.Text(column)?.Split(' ') ?? [];
 }

@@ -131,7 +131,8 @@ internal static class ProbeQuery
     /// <summary>
     /// The number of client connections and of free ones, the sessions whose commit waits for standbys, the probe's own
     /// session and all of Primacy, the signs of HA managers, the wait of replay, some addresses of clients, the
-    /// refusals of guards, the age of the newest session, and the running guard. It costs a server 6 µs per session.
+    /// refusals of guards, the age of the newest session, the running guard, and the hosts of active clients. It costs
+    /// a server 6 µs per session.
     /// Managers and the caller of pg_promote are not clients. Nor is a session that is logging in, which PostgreSQL 18
     /// and later list without a name: it may be Primacy's own.
     /// </summary>
@@ -148,12 +149,14 @@ internal static class ProbeQuery
                CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
                     THEN current_setting('shared_preload_libraries') END,
                max(wait_event_type || ' ' || wait_event) FILTER (WHERE backend_type = 'startup'),
-               array_to_string((array_agg(DISTINCT COALESCE(host(client_addr), '{ConnectionUsage.LocalClient}'))
-                                    FILTER (WHERE is_application))[1:32], ' '),
+               array_to_string((array_agg(DISTINCT host(client_addr))
+                                    FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' '),
                {SessionQueries.HasPgAutoFailover},
                {GuardStatement.Aggregate},
                EXTRACT(EPOCH FROM clock_timestamp() - max(backend_start) FILTER (WHERE is_application))::float8,
-               {GuardSessionName.Aggregate}
+               {GuardSessionName.Aggregate},
+               string_agg(DISTINCT COALESCE(host(client_addr), '{ConnectionUsage.LocalClient}'), ' ')
+                   FILTER (WHERE is_application AND state_change > now() - interval '10 s')
           FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id,
                        backend_type = 'client backend' AS is_client,
                        {SessionQueries.IsApplication} AND state <> 'starting'

@@ -135,7 +135,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ConnectionUsage.Rollbacks))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.GuardRefusals))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.Guard))]
-    [MapperIgnoreTarget(nameof(ConnectionUsage.ClientHosts))]
+    [MapperIgnoreTarget(nameof(ConnectionUsage.ActiveHosts))]
     private static partial ConnectionUsage ToUsage(StoredConnectionUsage stored);
 
     [MapNestedProperties(nameof(Member.Instance))]

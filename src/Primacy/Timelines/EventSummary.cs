@@ -78,7 +78,9 @@ internal static class EventSummary
         && group.Outages.Any()
         && group.Outages.All(one => WritesBlocked.SparesOpenSessions(one.Verdict))
             ? " That concerns new connections: open sessions may have kept writing."
-            : "";
+        : group.Outages.Any(one => one.Verdict.Has(CauseCode.WritesContinue))
+            ? " In a part of that time, only new connections failed."
+        : "";
 
     static SummaryLine DescribeFailover(Incident failover, IncidentGroup group, EventObservations observed)
     {

@@ -100,7 +100,10 @@ public sealed class OutageCauseTests
     }
 
     [Theory]
-    [InlineData("claim repmgr a=primary b=standby c=standby voters=b,c", "Do not wait for repmgrd")]
+    [InlineData(
+        "claim repmgr a=primary b=standby c=standby voters=b,c",
+        "Bring back the last primary, or the other members"
+    )]
     [InlineData("claim repmgr a=primary paused", "Check the cause that the summary names.")]
     [InlineData("claim repmgr a=primary", "Give an HA manager time")]
     public void Outage_OfTwoSilentMembers_AdvisesWaiting_OnlyIfAPromotionCanFollow(string report, string advice)

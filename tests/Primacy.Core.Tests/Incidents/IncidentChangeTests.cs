@@ -80,10 +80,11 @@ public sealed class IncidentChangeTests
     {
         var known = Split with { Recommendation = Keep(RecommendationBasis.NothingLost) };
         var sent = IncidentStateMachine.Step(null, "orders", new Detection.Present(known), default, Noon, new()).Next!;
-        var finding = known with { Primaries = [new("b")] };
+        var finding = known with { Primaries = [new("b"), new("a")] };
 
         Assert.NotNull(PagingPolicy.Decide(Told.Of(sent), sent with { Verdict = finding }));
         Assert.False(IsSentThird(finding));
+        Assert.True(IsSentThird(known with { Primaries = [new("b")] }));
         Assert.True(IsSentThird(Split));
         Assert.True(IsSentThird(known with { Recommendation = Keep(RecommendationBasis.Majority) }));
         Assert.True(IsSentThird(known with { Recommendation = new PrimaryRecommendation.Keep(new("a"), "of a rule") }));

@@ -284,6 +284,33 @@ public sealed class WriteAddressTests
     }
 
     [Fact]
+    public void Outage_EndsWithWritesBeforeTheNextLogin_IsResolvedAsAnOutage()
+    {
+        Pass(10, "a");
+        Pass(20.5, Refused);
+
+        Pass(10, "a", Writing);
+
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+        Assert.Contains("Writes failed for", Resolution.Describe(_sent[1].Incident, "a"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Address_FailsWhileAnOutageWaitsForAnotherThatRejectsLogins_PagesByItself()
+    {
+        _reports = [.. _reports, new("other:5432", AddressOrigin.Configured)];
+        Pass(10, "a");
+        Pass(15, Refused, Crash);
+        _target = index => index == 0 ? Rejected : "b";
+        Pass(600, null, Promotion);
+
+        _target = index => index == 0 ? Rejected : Refused;
+        Pass(12);
+
+        Assert.EndsWith("Fired WritesBlocked", Sent, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Address_FailsWhileAnotherExplainsTheWrites_PagesWithinTwelveSeconds()
     {
         _reports = [.. _reports, new("other:5432", AddressOrigin.Configured)];
@@ -299,7 +326,7 @@ public sealed class WriteAddressTests
     [Theory]
     [InlineData("pooler,batch", false)]
     [InlineData("batch", true)]
-    public void Pooler_QueuesPrimacyWhileThePrimaryIsWritten_PagesOnlyIfItHasNoSessionThere(string from, bool pages)
+    public void Pooler_QueuesPrimacyWhileThePrimaryIsWritten_PagesOnlyIfItPassesNoStatementOn(string from, bool pages)
     {
         Pass(10, "a", $"{Writing} from={from}");
         Pass(600, Queued);

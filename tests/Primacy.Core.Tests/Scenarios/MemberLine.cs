@@ -85,8 +85,8 @@ sealed record MemberLine
     /// <summary>The transactions that end in each poll; "writes=".</summary>
     public int Writes { get; init; }
 
-    /// <summary>The addresses of all clients; "from=".</summary>
-    public EquatableArray<string>? ClientHosts { get; init; }
+    /// <summary>The addresses of active clients; "from=".</summary>
+    public EquatableArray<string> ActiveHosts { get; init; }
 
     /// <summary>The age of a delayed observation; "age=".</summary>
     public TimeSpan Age { get; init; }
@@ -240,7 +240,7 @@ sealed record MemberLine
             "major" => this with { Major = int.Parse(value, CultureInfo.InvariantCulture) },
             "rollbacks" => this with { Rollbacks = int.Parse(value, CultureInfo.InvariantCulture) },
             "writes" => this with { Writes = int.Parse(value, CultureInfo.InvariantCulture) },
-            "from" => this with { ClientHosts = value.Split(',').ToEquatableArray() },
+            "from" => this with { ActiveHosts = [.. value.Split(',')] },
             "fenced" => this with { IsFenced = true, IsFenceChosen = value is "chosen" },
             "local" => this with { CommitsLocally = true },
             "receiver" => this with { Receiver = int.Parse(value, CultureInfo.InvariantCulture) },

@@ -125,7 +125,7 @@ static class ObservationBuilder
                 {
                     WaitingTransactions = [.. Enumerable.Range(1, line.Waiting).Select(id => (uint)id)],
                     Rollbacks = line.Rollbacks,
-                    ClientHosts = line.ClientHosts,
+                    ActiveHosts = line.ActiveHosts,
                 },
             Sessions = Sessions(line),
             NameAddresses = line.Addresses,

@@ -68,21 +68,30 @@ internal static class AddressFaults
     /// Describes an outage beside a primary that accepts writes, with the first link that is known to be broken.
     /// </summary>
     public static Blockage? Describe(ClusterView view, Member primary) =>
-        FindBroken(view) is [_, ..] broken ? Describe(view, primary, broken, areWritesSeen: false) : null;
+        FindBroken(view) is [_, ..] broken
+            ? Describe(view, primary, broken, areWritesSeen: false, isWritten: false)
+            : null;
 
     /// <summary>Describes the broken addresses if the primary has been written to since they began to fail.</summary>
     /// <param name="isWritten">True if that still goes on.</param>
-    public static Blockage DescribeBesideWrites(ClusterView view, Member primary, bool isWritten)
+    /// <param name="wasBusy">True if the pooler was found busy before, which a restart of Primacy does not refute.</param>
+    public static Blockage DescribeBesideWrites(ClusterView view, Member primary, bool isWritten, bool wasBusy)
     {
         var broken = FindBroken(view);
         var fault =
-            isWritten && broken.All(one => IsBusyPooler(view, one, primary))
+            isWritten && broken.All(one => IsBusyPooler(view, one, primary) ?? wasBusy)
                 ? DescribeBusyPooler(broken[0], primary)
-                : Describe(view, primary, broken, areWritesSeen: true);
+                : Describe(view, primary, broken, areWritesSeen: true, isWritten);
         return fault with { FurtherCauses = [.. fault.FurtherCauses, new(CauseCode.WritesContinue, [primary.Id])] };
     }
 
-    static Blockage Describe(ClusterView view, Member primary, AddressStatus[] broken, bool areWritesSeen)
+    static Blockage Describe(
+        ClusterView view,
+        Member primary,
+        AddressStatus[] broken,
+        bool areWritesSeen,
+        bool isWritten
+    )
     {
         var (first, link) = (broken[0], ManagerDisagreements.Find(view).FirstOrDefault());
         if (link is null && FindSilentStandbys(view, broken) is [_, ..] silent)
@@ -91,7 +100,7 @@ internal static class AddressFaults
             ? ("New sessions fail at", "They also fail at", "has had writes since, on open sessions or by another way")
             : ("Clients cannot write through", "Neither can they through", "accepts writes");
         var findings = broken.Select(one => $"{(one == first ? opening : sequel)} {one.Name}: it {one.Sentence}.");
-        var advice = (IsPgpool(view, first), areWritesSeen) switch
+        var advice = (IsPgpool(view, first), isWritten) switch
         {
             _ when link is not null => link.Text,
             (true, false) => RouterUnavailable.Remedy,
@@ -113,22 +122,30 @@ internal static class AddressFaults
         page with
         {
             Summary = $"{page.Summary} {fault.Summary}",
-            Causes = [.. page.Causes, new(CauseCode.AwaitsAddress, fault.Subjects)],
+            Causes = [.. page.Causes, .. ListAwaitingCauses(fault.Subjects, fault)],
         };
+
+    /// <summary>Returns the causes of a page that waits for an address to lead to one of some primaries.</summary>
+    public static IEnumerable<Cause> ListAwaitingCauses(EquatableArray<InstanceId> primaries, Verdict? fault) =>
+        [
+            new(CauseCode.AwaitsAddress, primaries),
+            .. (fault?.Causes ?? []).Where(one => one.Code is CauseCode.WritesContinue),
+        ];
 
     /// <summary>A configured pgpool may be listed in writeAddresses, too.</summary>
     static bool IsPgpool(ClusterView view, AddressStatus address) =>
         address.Report.Origin is AddressOrigin.Pgpool
         || view.Evidence.ManagerReports.Any(one => one.IsRouter && one.Source == address.Report.Address);
 
-    /// <summary>A paused pooler makes statements wait, too, but it has no session on the primary.</summary>
-    static bool IsBusyPooler(ClusterView view, AddressStatus address, Member primary) =>
-        address.Report.IsQueued
-        && !IsPgpool(view, address)
-        && (
-            address.Report.LastPrimary?.ClientHost is not { } pooler
-            || primary.State!.Usage?.ClientHosts?.Contains(pooler) is not false
-        );
+    /// <summary>
+    /// A pooler that is paused or full of stuck sessions makes statements wait, too, but passes none on to the primary.
+    /// Returns null if its host is unknown.
+    /// </summary>
+    static bool? IsBusyPooler(ClusterView view, AddressStatus address, Member primary) =>
+        !address.Report.IsQueued || IsPgpool(view, address) ? false
+        : address.Report.LastPrimary?.ClientHost is { } pooler
+            ? primary.State!.Usage?.ActiveHosts.Contains(pooler) is true
+        : null;
 
     /// <summary>PgBouncer closes only idle connections to make room for another role.</summary>
     static Blockage DescribeBusyPooler(AddressStatus pooler, Member primary)

@@ -31,12 +31,14 @@ internal static class NoPrimary
         return Describe(view, summary, primaries) with
         {
             Subjects = outage.Subjects,
-            Causes = [.. ListEarlierCauses(outage), new(CauseCode.AwaitsAddress, primaries)],
+            Causes = [.. ListEarlierCauses(outage), .. AddressFaults.ListAwaitingCauses(primaries, blockage)],
         };
     }
 
     static IEnumerable<Cause> ListEarlierCauses(Verdict outage) =>
-        outage.Causes.Where(one => one.Code is not (CauseCode.SilentPrimaryReplaced or CauseCode.AwaitsAddress));
+        outage.Causes.Where(one =>
+            one.Code is not (CauseCode.SilentPrimaryReplaced or CauseCode.AwaitsAddress or CauseCode.WritesContinue)
+        );
 
     static string Title(Verdict verdict, Func<InstanceId, string> name) =>
         verdict.Find(CauseCode.SilentPrimaryReplaced) is { Subjects: var old }

@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Incidents;
 
 namespace Primacy.Notifications.Messages;
@@ -22,11 +23,19 @@ internal static class AlertKeys
         incident switch
         {
             // Another replica may have seen the warning that this one has not.
-            { Phase: IncidentPhase.Resolved, Verdict.IsUnconfirmed: false }
-            and ({ Loss: not null } or { IsEscalated: true }) => [EscalatedKeyOf(incident), incident.Key],
+            { Phase: IncidentPhase.Resolved } when MayHaveEscalated(incident) =>
+            [
+                EscalatedKeyOf(incident),
+                incident.Key,
+            ],
             { Phase: IncidentPhase.Resolved } or { IsEscalated: true } => [incident.Key],
             _ => [],
         };
+
+    static bool MayHaveEscalated(Incident incident) =>
+        incident
+            is { Loss: not null, Verdict.IsUnconfirmed: false }
+                or { Code: VerdictCode.WritesBlocked or VerdictCode.IsolatedPrimarySuspected };
 
     static string EscalatedKeyOf(Incident incident) => $"{incident.Key}/critical";
 }

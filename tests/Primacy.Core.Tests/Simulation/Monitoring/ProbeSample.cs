@@ -43,6 +43,7 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
         {
             Clients = server.Sessions,
             EndedTransactions = server.EndedTransactions,
+            Usage = state.Usage! with { ActiveHosts = [SimulatedLogin.Router] },
             ClockOffset = ObservationBuilder.ServerTime(server.ClockMilliseconds) - now,
             IsReadOnly = server.Fence is not SimulatedFence.None,
             SynchronousStandbyNames = server.Fence is SimulatedFence.None ? "" : FenceSettings.Mark,

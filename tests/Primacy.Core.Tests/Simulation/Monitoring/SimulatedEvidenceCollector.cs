@@ -84,6 +84,7 @@ sealed class SimulatedEvidenceCollector
                     )
                     {
                         IsFenced = server.Fence is not SimulatedFence.None,
+                        ClientHost = SimulatedLogin.Router,
                     },
                 }
                 : untried with
@@ -226,4 +227,8 @@ sealed class SimulatedEvidenceCollector
 /// <summary>The result of a login at the application's address.</summary>
 /// <param name="Server">Null if it has failed.</param>
 /// <param name="IsQueued">True if a pooler has admitted it, but has no connection for it.</param>
-sealed record SimulatedLogin(SimulatedServer? Server, bool IsQueued = false);
+sealed record SimulatedLogin(SimulatedServer? Server, bool IsQueued = false)
+{
+    /// <summary>The host from which the servers see all sessions come.</summary>
+    public const string Router = "router";
+}
