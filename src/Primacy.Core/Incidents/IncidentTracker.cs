@@ -40,7 +40,7 @@ internal static class IncidentTracker
                 story.Covers(verdict, next),
                 story.KeepsOpen(finding.Code)
             );
-            if (kind is IncidentEventKind.Fired && open.Concat(next).Any(one => one.IsOpenPage))
+            if (kind is IncidentEventKind.Fired && open.Concat(next).Any(IsPageOfFailover))
                 incident = incident! with { FollowsPage = true };
             if (story.Follow(incident) is { } present)
                 (incident, kind) = IncidentStateMachine.Restate(incident!, present);
@@ -53,6 +53,11 @@ internal static class IncidentTracker
             events[i] = story.WithOtherFindings(events[i], next);
         return (next.ToEquatableArray(), events.ToEquatableArray());
     }
+
+    static bool IsPageOfFailover(Incident incident) =>
+        incident
+            is { IsOpenPage: true }
+                and ({ Verdict.IsOutage: true } or { Code: VerdictCode.IsolatedPrimarySuspected });
 
     static Incident? Find(EquatableArray<Incident> open, VerdictCode code)
     {

@@ -27,7 +27,8 @@ internal static class PagingPolicy
 
     /// <summary>
     /// An incident pages once, and again only if it gets worse or needs a person. What Primacy merely finds out about
-    /// an event is an update once that has had its pages. A further fault always pages.
+    /// an event is an update once that has had its pages. A further fault always pages, and so does the
+    /// opposite advice.
     /// </summary>
     static bool CallsPerson(NoticeReason reason, Told? told, Digest now) =>
         reason switch
@@ -40,6 +41,7 @@ internal static class PagingPolicy
 
     static bool IsFurtherFault(Told told, Digest now) =>
         now.Loss is not null
+        || (told.Last.Keep is not null && now.Keep is not null && now.Keep != told.Last.Keep)
         || (now.Repair is { Phase: not RepairPhase.Declined } report && report.NeedsPerson())
         || HasSpread(told, now);
 
@@ -67,12 +69,22 @@ internal static class PagingPolicy
         return HasNewAdvice(told.Last, now) ? NoticeReason.Advice : NoticeReason.Progress;
     }
 
+    /// <summary>
+    /// Checks whether an incident has outgrown its acknowledgement. That takes less than a further page, because the
+    /// person would otherwise get no update either.
+    /// </summary>
+    public static bool EndsAcknowledgement(Told told, Digest now) =>
+        IsOtherAlert(told, now)
+        || IsWorse(told, now)
+        || now.Primaries.Except(told.Last.Primaries).Any()
+        || (told.Last.Keep is not null && now.Keep != told.Last.Keep)
+        || HasDivergedFurther(told.Last, now)
+        || (now.Clients.AwaitAddress && !told.Last.Clients.AwaitAddress);
+
     /// <summary>Checks whether more servers or more data are at risk, or earlier advice no longer holds.</summary>
-    public static bool IsWorse(Told told, Digest now)
+    static bool IsWorse(Told told, Digest now)
     {
         var last = told.Last;
-        if (IsOtherAlert(told, now))
-            return true;
         if (now.Loss is { } loss)
             return loss.MissingBeyondMerges > 0 && last.Loss is { MissingBeyondMerges: 0 };
         return HasSpread(told, now) || now.Withdraws(last) || (!told.IsFenced && HasMoreToLose(told.LastCompared, now));
@@ -154,8 +166,11 @@ internal static class PagingPolicy
         && now is { IsCompared: true, LosesNothing: false }
         && (
             compared.LosesNothing
-            || (!compared.Pairs.Contains(DivergenceState.Unknown) && CountDiverged(now) > CountDiverged(compared))
+            || (!compared.Pairs.Contains(DivergenceState.Unknown) && HasDivergedFurther(compared, now))
         );
+
+    static bool HasDivergedFurther(Digest known, Digest now) =>
+        !now.LosesNothing && CountDiverged(now) > CountDiverged(known);
 
     static int CountDiverged(Digest split) => split.Pairs.Count(state => state is DivergenceState.Diverged);
 
@@ -180,8 +195,7 @@ internal static class PagingPolicy
         };
 
         bool HasOtherAdvice() =>
-            now.Advice is not { IsPending: true }
-            && (now.Keep != last.Keep || (!now.LosesNothing && CountDiverged(now) > CountDiverged(last)));
+            now.Advice is not { IsPending: true } && (now.Keep != last.Keep || HasDivergedFurther(last, now));
 
         bool HasOtherPreference() =>
             now.Advice is not { IsPending: true }

@@ -25,7 +25,7 @@ internal sealed record Acknowledgement
     public bool Covers(Incident incident) =>
         IsOf(incident)
         && incident.Loss?.IsCertain == Incident.Loss?.IsCertain
-        && !PagingPolicy.IsWorse(Told.Of(Incident), new(incident));
+        && !PagingPolicy.EndsAcknowledgement(Told.Of(Incident), new(incident));
 
     /// <summary>
     /// Checks whether the acknowledgement belongs to the incident. Replicas use different keys for the same incident,

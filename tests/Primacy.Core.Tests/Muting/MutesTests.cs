@@ -105,6 +105,16 @@ public sealed class MutesTests
         Assert.True(IsWorse(harmless, harmless with { Recommendation = Keep(RecommendationBasis.Majority) }));
     }
 
+    [Fact]
+    public void Acknowledgement_ends_with_the_first_result_of_a_comparison_and_with_a_further_promotion()
+    {
+        var pending = Split with { Divergences = [Apart(DivergenceState.Unknown)] };
+        var suspicion = Broken with { Code = VerdictCode.IsolatedPrimarySuspected };
+
+        Assert.True(IsWorse(pending, pending with { Divergences = [Apart(DivergenceState.Diverged)] }));
+        Assert.True(IsWorse(suspicion, suspicion with { Primaries = [new("c")] }));
+    }
+
     static bool IsWorse(Verdict known, Verdict now) => !Acknowledged(known).Covers(Firing(now));
 
     static PrimaryRecommendation.Keep Keep(RecommendationBasis basis) => new(new("a"), "a rule") { Basis = basis };
