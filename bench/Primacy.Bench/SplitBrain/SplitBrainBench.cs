@@ -19,6 +19,9 @@ internal sealed class SplitBrainBench(
     static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
     static readonly TimeSpan AlertMax = TimeSpan.FromSeconds(1);
 
+    /// <summary>Primacy warns of a possible loss 30 seconds after the end of a split.</summary>
+    static readonly TimeSpan LateAlertTime = TimeSpan.FromSeconds(35);
+
     public static async Task<int> RunAsync(SplitBrainOptions options)
     {
         BenchSettings.PrintLimit($"each alert within {AlertMax.TotalSeconds} s, and no other notification");
@@ -49,6 +52,7 @@ internal sealed class SplitBrainBench(
             rounds.Add(await RunRoundAsync(number));
             Console.Error.WriteLine(Report.Line(rounds[^1]));
         }
+        await Task.Delay(LateAlertTime, TimeProvider.System);
         Report.Print([$"PostgreSQL {lab.PostgresVersion}", .. peers.Versions], rounds, primacy, prometheus, contenders);
         var unexpected =
             quiet + receiver.Arrivals.Count(a => a.AlertName is not ("MultiplePrimaries" or "TwoPrimaries"));
