@@ -1,6 +1,7 @@
 using System.Globalization;
 using Primacy.Lab;
 using Primacy.Peers;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Bench.SplitBrain;
 
@@ -15,11 +16,12 @@ internal sealed class Contenders : IDisposable
 
     readonly HttpClient _http = new();
     readonly Uri _primacyPage;
+    readonly string _state;
     readonly ChildProcess _primacy;
     readonly PrometheusSetup _prometheus;
 
-    Contenders(Uri primacyPage, ChildProcess primacy, PrometheusSetup prometheus) =>
-        (_primacyPage, _primacy, _prometheus) = (primacyPage, primacy, prometheus);
+    Contenders(Uri primacyPage, string state, ChildProcess primacy, PrometheusSetup prometheus) =>
+        (_primacyPage, _state, _primacy, _prometheus) = (primacyPage, state, primacy, prometheus);
 
     public long PrimacyBytes => _primacy.ResidentBytes;
 
@@ -27,7 +29,7 @@ internal sealed class Contenders : IDisposable
 
     public static Contenders Start(Peers peers, LabCluster lab, WebhookReceiver receiver, string directory)
     {
-        var port = FreePort.Take();
+        var (port, state) = (FreePort.Take(), Path.Combine(directory, "state"));
         string[] arguments =
         [
             "watch",
@@ -35,7 +37,7 @@ internal sealed class Contenders : IDisposable
             "--name",
             "bench",
             "--state",
-            Path.Combine(directory, "state"),
+            state,
             "--webhook",
             receiver.UrlFor(PrimacyPath).ToString(),
             "--listen",
@@ -51,6 +53,7 @@ internal sealed class Contenders : IDisposable
         );
         return new(
             new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}")),
+            state,
             primacy,
             prometheus
         );
@@ -67,6 +70,20 @@ internal sealed class Contenders : IDisposable
                 throw new TimeoutException("The two sides did not monitor all instances in time.");
             await Task.Delay(Pause, TimeProvider.System);
         }
+    }
+
+    /// <summary>Waits until Primacy records the WAL of a server, which begins some time after the alert.</summary>
+    public async Task RecordingAsync(LabInstance server, TimeSpan deadline)
+    {
+        var name = string.Create(CultureInfo.InvariantCulture, $"{server.Host}:{server.Port}");
+        if (!await Polling.UntilAsync(IsRecorded, deadline, TimeProvider.System, CancellationToken.None))
+            throw new TimeoutException($"Primacy did not record the WAL of {server.Name} in time.");
+
+        bool IsRecorded() =>
+            Directory
+                .EnumerateDirectories(_state, "*", SearchOption.AllDirectories)
+                .Select(BranchDirectory.ReadManifest)
+                .Any(one => one is { State: BranchManifest.Recording } && one.Instance == name);
     }
 
     /// <summary>Measures the CPU time per probe and per scrape without any events.</summary>

@@ -73,7 +73,8 @@ internal sealed class SplitBrainBench(
         var promoted = Stopwatch.GetTimestamp();
         var primacy = await receiver.WaitAsync(Contenders.PrimacyPath, "firing", began, Deadline);
         var prometheus = await receiver.WaitAsync(Contenders.PrometheusPath, "firing", began, Deadline);
-        // A rejoin alone kills the server and deletes its WAL, and Primacy then warns that commits may be lost.
+        // A rejoin deletes the server's WAL. Only a recording up to its shutdown proves that no commit was lost.
+        await contenders.RecordingAsync(lab.Instances[standby - 1], Deadline);
         await lab.StopAsync(standby);
         await lab.RejoinAsync(standby, primaryNumber: 1);
         await receiver.WaitAsync(Contenders.PrimacyPath, "resolved", promoted, Deadline);
