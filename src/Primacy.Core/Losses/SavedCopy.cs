@@ -106,10 +106,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// </summary>
     public bool IsOf(Loss loss)
     {
-        if (
-            !loss.IsOfSystem(System)
-            || (Lineage is not null && loss.Branch.Lineage is not null && Lineage != loss.Branch.Lineage)
-        )
+        if (!loss.IsOfSystem(System) || HasOtherHistoryThan(loss.Branch))
             return false;
         var isOfWriter = Timeline is null
             ? Instance == loss.Instance || loss.Copies.Holders.Contains(Instance)
@@ -121,6 +118,15 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         // The fork of a revert may be earlier than its estimate.
         return loss.Branch.Revert is null ? !(To < loss.Fork) : Comparison is not { IsContained: true };
     }
+
+    /// <summary>
+    /// Timeline numbers repeat. A server that was gone before its history was read has still shown a position, and its
+    /// timeline cannot have begun after that.
+    /// </summary>
+    bool HasOtherHistoryThan(LostBranch branch) =>
+        branch.Lineage is null
+            ? Lineage is { Switches: [.., var start] } && start.At > branch.Reached
+            : Lineage is not null && Lineage != branch.Lineage;
 
     /// <summary>The branches before and after a revert have the same member, timeline and positions.</summary>
     bool IsFromTimeOf(LostBranch branch) =>

@@ -404,6 +404,26 @@ public sealed class LossEvidenceTests
         Assert.Equal(staysMerged, loss.IsMerged);
     }
 
+    /// <summary>A member that has rejoined takes the same timeline number at its next promotion.</summary>
+    [Theory]
+    [InlineData("2@0/5000 3", true)]
+    [InlineData("2@0/5200 3", true)]
+    [InlineData("2@0/9000 3", false)]
+    public void Loss_WithoutAHistory_TakesNoWalOfATimelineThatBeganAfterItsLastPosition(string history, bool isOwn)
+    {
+        SavedCopy wal = new(CopyKind.Wal, new("a"), "wal", new(0x9000))
+        {
+            Timeline = new(3),
+            Lineage = Lineage.Parse(history),
+            To = new(0x9200),
+            LastCommit = new(0x9000),
+        };
+
+        var loss = Observed.WithCopies([wal]);
+
+        Assert.Equal((isOwn, isOwn), (loss.HasUncountedCommit, loss.Copies.Recording is not null));
+    }
+
     [Fact]
     public void Merge_Undone_AsksForNoDecision()
     {
