@@ -22,12 +22,14 @@ internal static class ClientSessions
 
     /// <summary>Ends all sessions but those from some addresses whose transaction has not written.</summary>
     public static Task EndAllButReadersAsync(PostgresConnection session, DatabaseAccess access, IPAddress[] from) =>
-        session.QueryAsync(
-            $$"""
-            SELECT count({{access.TerminateCall}}) {{All}}
-               AND (backend_xid IS NULL AND client_addr = ANY ('{{{string.Join<IPAddress>(',', from)}}}')) IS NOT TRUE
-            """
-        );
+        session.QueryAsync($"SELECT count({access.TerminateCall}) {AllButReaders(from)}");
+
+    /// <summary>
+    /// Returns a statement that ends the same sessions, and then reloads the configuration. Sessions that begin between
+    /// the two would get the new settings, so there is no round trip there.
+    /// </summary>
+    public static string EndAllButReadersAndReload(DatabaseAccess access, IPAddress[] from) =>
+        $"SELECT count({access.TerminateCall}), pg_reload_conf() {AllButReaders(from)}";
 
     public static Task EndFromAsync(PostgresConnection session, DatabaseAccess access, IPAddress client) =>
         session.QueryAsync(
@@ -48,6 +50,9 @@ internal static class ClientSessions
             "f" => FencedWriters.Earlier,
             _ => FencedWriters.Overriding,
         };
+
+    static string AllButReaders(IPAddress[] from) =>
+        $"{All} AND (backend_xid IS NULL AND client_addr = ANY ('{{{string.Join<IPAddress>(',', from)}}}')) IS NOT TRUE";
 }
 
 internal enum FencedWriters

@@ -83,7 +83,8 @@ internal sealed class FenceAttempt(
     /// <summary>Databases stay open while that is safe: libpq does not try its next host after a closed one.</summary>
     async Task<FenceResult> SetAsync()
     {
-        if (await TrySetAsync() is { } error)
+        var spared = access.Bypass is null ? PgpoolPods : [];
+        if (await TrySetAsync(spared) is { } error)
             return MayClose && (access.MayLockOut || !await HasUsedSparedAsync(countsAllTables: false))
                 ? await CloseAllAsync()
                 : new FenceResult.Refused(
@@ -97,7 +98,6 @@ internal sealed class FenceAttempt(
         if (!await IsRouterMovedAsync())
             return Unknown(SessionsStay);
         _hasEndedSessions = true;
-        var spared = access.Bypass is null ? PgpoolPods : [];
         await ClientSessions.EndAllButReadersAsync(session, access, spared);
         if (access.Bypass is null || !await FindMoreToCloseAsync())
         {
@@ -111,17 +111,25 @@ internal sealed class FenceAttempt(
     }
 
     /// <summary>Returns why the settings have no effect; null if they have.</summary>
-    async Task<string?> TrySetAsync()
+    /// <remarks>
+    /// A session reports the new default_transaction_read_only to its client. PgBouncer 1.26 takes that for a setting
+    /// of the client, and repeats it on the new primary. So the sessions end before the reload, unless pgpool has to be
+    /// moved first.
+    /// </remarks>
+    async Task<string?> TrySetAsync(IPAddress[] spared)
     {
+        _hasEndedSessions = MoveRouter is null;
+        var reload = _hasEndedSessions ? ClientSessions.EndAllButReadersAndReload(access, spared) : null;
         try
         {
-            return await new SettingsFence(session, time, cancellation).SetAsync(former)
+            return await new SettingsFence(session, time, cancellation).SetAsync(former, reload)
                 ? null
-                : "it did not reload its configuration";
+                : $"it did not reload its configuration{(reload is null ? "" : ", so its clients were only disconnected")}";
         }
         // Operators make postgresql.auto.conf read-only.
         catch (ServerErrorException rejected) when (rejected.Severity is "ERROR")
         {
+            _hasEndedSessions = false;
             return rejected.MessageText;
         }
     }

@@ -31,11 +31,20 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     }
 
     /// <summary>Sets the fence unless it is there. Returns false if it has no effect.</summary>
+    /// <param name="reload">A query that ends sessions before it reloads the configuration; null to end none.</param>
     /// <exception cref="ServerErrorException">The server rejects ALTER SYSTEM.</exception>
-    public async Task<bool> SetAsync(FenceSettings former)
+    public async Task<bool> SetAsync(FenceSettings former, string? reload = null)
     {
-        if (await ApplyAsync(former.SetStatements, isSet: true))
-            return true;
+        try
+        {
+            if (await ApplyAsync(former.SetStatements, isSet: true, reload))
+                return true;
+        }
+        // A session that cannot be ended must not prevent the fence.
+        catch (ServerErrorException error) when (reload is not null && error.Severity is "ERROR")
+        {
+            return await SetAsync(former);
+        }
         // It would otherwise take effect with a later reload.
         await ApplyAsync(former.LiftStatements, isSet: false);
         return false;
@@ -68,9 +77,10 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>
         FenceSettings.Parse(await StandbyNamesSetting.ReadAsync(session));
 
-    Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet) =>
+    Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet, string? reload = null) =>
         new StandbyNamesSetting(session, time, cancellation).ChangeAsync(
             statements,
-            value => FenceSettings.Parse(value) is not null == isSet
+            value => FenceSettings.Parse(value) is not null == isSet,
+            reload
         );
 }

@@ -21,7 +21,9 @@ internal sealed class SqlFence(
     public const string Slug = "sql";
 
     /// <summary>PgBouncer gives all clients of a pool the read-only default of its first connection.</summary>
-    public const string AfterLift = "If clients use PgBouncer 1.26 or later, run RECONNECT there.";
+    /// <remarks>RECONNECT resets the value of the pool, but each client keeps the one from its login.</remarks>
+    public const string AfterLift =
+        "If clients of PgBouncer 1.26 or later stay read-only, run RECONNECT there, and then reconnect those clients.";
 
     static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan FenceTimeout = TimeSpan.FromSeconds(30);

@@ -16,9 +16,14 @@ internal sealed class StandbyNamesSetting(PostgresConnection session, TimeProvid
     /// configuration file has an error.
     /// </summary>
     /// <param name="isChanged">Checks a value of the setting.</param>
-    public async Task<bool> ChangeAsync(IEnumerable<string> statements, Func<string, bool> isChanged)
+    /// <param name="reload">The query that reloads the configuration; null for one that does nothing else.</param>
+    public async Task<bool> ChangeAsync(
+        IEnumerable<string> statements,
+        Func<string, bool> isChanged,
+        string? reload = null
+    )
     {
-        await session.QueryAfterAsync([.. statements], "SELECT pg_reload_conf()");
+        await session.QueryAfterAsync([.. statements], reload ?? "SELECT pg_reload_conf()");
         for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
         {
             if (isChanged(await ReadAsync(session)))

@@ -1,4 +1,5 @@
 using Npgsql;
+using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -193,6 +194,61 @@ public sealed class FenceClientTests
             Assert.False(await server.SucceedsAsync("INSERT INTO sold VALUES (1)"));
             return new(isDone, "");
         }
+    }
+
+    /// <summary>PgBouncer 1.26 repeats a reported value on all later servers of the same client.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Fence_BusySessionsOfAPooler_EndBeforeTheyReportTheReadOnlyDefault(bool isByHand)
+    {
+        const string Setting = "default_transaction_read_only";
+        await using var server = await InitializedServer.StartAsync();
+        var lab = server.Fixture.Servers.Lab;
+        Assert.SkipUnless(server.HasSettingsFence, "the role for repairs changes settings from 15 on");
+        var pool = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => server.ConnectAsync()));
+        var reported = Task.WhenAll(pool.Select(ReadLastReportAsync));
+
+        var script = Path.Combine(lab.Directory, "fence.sql");
+        await File.WriteAllTextAsync(script, FenceSettings.SetScript, Cancellation);
+        await (isByHand ? LabPsql.RunAsync(lab, 1, "postgres", script, [], Cancellation) : server.FenceAsync());
+
+        Assert.Equal(["off", "off", "off", "off"], await reported);
+        Assert.False(await server.SucceedsAsync("INSERT INTO sold VALUES (1)"));
+        // libpq skips a server that reports this at the login.
+        await using (var later = await server.ConnectAsync())
+            Assert.Equal("on", later.PostgresParameters[Setting]);
+        await server.LiftAsync();
+
+        static async Task<string> ReadLastReportAsync(NpgsqlConnection session)
+        {
+            await using (session)
+            {
+                var last = session.PostgresParameters[Setting];
+                while (
+                    last is "off"
+                    && await Record.ExceptionAsync(() => WalEvidenceLab.RunAsync(session, "SELECT")) is null
+                )
+                    last = session.PostgresParameters[Setting];
+                return last;
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Fence_SessionsCannotBeEnded_SetsTheSettingsAllTheSame()
+    {
+        await using var server = await InitializedServer.StartAsync();
+        Assert.SkipUnless(server.HasSettingsFence, "the role for repairs changes settings from 15 on");
+        await server.AdministerAsync(
+            $"CREATE OR REPLACE FUNCTION {FenceFunctions.Terminate}(int4) RETURNS bool LANGUAGE plpgsql SECURITY DEFINER "
+                + "AS 'BEGIN RAISE insufficient_privilege; END'"
+        );
+        await using var client = await server.ConnectAsync();
+
+        Assert.IsType<FenceResult.Unknown>(await server.Fence.FenceNowAsync(server.Target, () => null, Cancellation));
+
+        Assert.False(await server.SucceedsAsync("INSERT INTO sold VALUES (1)"));
     }
 
     [Fact]
