@@ -67,7 +67,10 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
         // Errors have been reported by Latest.
         await Task.WhenAll(_polling).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (var address in _addresses)
+        {
             await address.KeepAsync(null);
+            address.Probe.ForgetAbandoned();
+        }
         _stop.Dispose();
     }
 
@@ -95,6 +98,8 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
                 await Task.Delay(cluster.Interval, time, _stop.Token);
                 continue;
             }
+            if (address.Probe.MayBeProxy && MayHangOnOldPrimary(address.Report, _view))
+                address.Probe.ForgetAbandoned();
             var cutOff = _nextCutOff.Task;
             await AskAsync(address, IsOnlyReachedByAddress, _stop.Token);
             // The pause begins after the answer, so that a slow router gets a rest. But the guard of a primary that
@@ -104,6 +109,14 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
+
+    /// <summary>
+    /// Checks for an address that has not yet led to the successor of an unreachable primary. A proxy leaves a login on
+    /// the old primary when it begins to send new ones to the successor.
+    /// </summary>
+    static bool MayHangOnOldPrimary(AddressReport address, ClusterView? view) =>
+        view is { UnreachablePrimaries.Count: > 0, Primaries.Count: > 0 }
+        && !view.Primaries.Any(one => one.State?.StartedAt == address.LastPrimary?.StartedAt);
 
     /// <summary>
     /// Checks for a primary whose guard gets no probes, so that only this session shows the service. That must not end

@@ -17,7 +17,8 @@ internal sealed record WriteAddress(ConnectionSettings Connection, AddressOrigin
 
 /// <summary>
 /// Logs in at an address of the application, and asks which server it has reached. The session sets nothing and writes
-/// nothing, because a pooler may pass its connection on.
+/// nothing, because a pooler may pass its connection on. While the address holds a login that has timed out, the probe
+/// reports that timeout again instead of logging in.
 /// </summary>
 internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeProvider time, QueryDefects? defects)
 {
@@ -36,6 +37,11 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     /// <summary>A guard ignores a session whose last statement is 2 seconds old.</summary>
     static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(500);
 
+    readonly AbandonedLogins _abandoned = new(time);
+
+    /// <summary>False for pgpool, which serves its queue in order, and ends all sessions in a failover.</summary>
+    public bool MayBeProxy => address.Origin is not AddressOrigin.Pgpool;
+
     /// <summary>Reads the result of <see cref="StartSql"/>.</summary>
     public static DateTimeOffset ParseStart(string? json) =>
         DateTimeOffset.Parse($"{json}".Trim('"'), CultureInfo.InvariantCulture).ToUniversalTime();
@@ -49,7 +55,13 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     public async Task<AddressLogin> LogInAsync(Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
     {
         var report = new AddressReport(address.Name, address.Origin) { At = time.GetUtcNow() };
+        // A proxy whose server is silent sends nothing, and may pass the next login to another server.
+        if (MayBeProxy)
+            _abandoned.ForgetUnanswered();
+        if (_abandoned.MustWait())
+            return new(report with { Error = Describe(new TimeoutException()), HasTimedOut = true }, null);
         var deadline = new Deadline(timeout, time, cancellation);
+        var isHanging = false;
         PostgresConnection? session = null;
         KeptSession? kept = null;
         try
@@ -60,9 +72,11 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
                 SessionKind.Application,
                 timeout,
                 time,
-                deadline.Token
+                deadline.Token,
+                _abandoned
             );
             var server = await AskAsWriterAsync(session);
+            session.Abandoned = null;
             if (staysOn(server))
                 kept = new(stop => RepeatAsync(session, deadline, () => staysOn(server), stop));
             return new(report with { Server = server }, kept);
@@ -71,6 +85,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         {
             var error = deadline.HasExpired ? new TimeoutException() : fault;
             defects?.Log(error);
+            isHanging = error is TimeoutException;
             report = report with
             {
                 Error = Describe(error),
@@ -87,8 +102,13 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         {
             if (kept is null)
                 await CloseAsync(session, deadline);
+            if (!isHanging)
+                _abandoned.ForgetAll();
         }
     }
+
+    /// <summary>Stops waiting for earlier logins, so that the next one is tried.</summary>
+    public void ForgetAbandoned() => _abandoned.ForgetAll();
 
     /// <summary>
     /// Asks within a transaction, which a pooler that routes reads sends to the primary. The session never ends it. A

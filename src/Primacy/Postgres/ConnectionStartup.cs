@@ -158,7 +158,11 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
     {
         var socket = await ServerSocket.ConnectAsync(settings, session, time, cancellation);
         session.OnHostReached?.Invoke();
-        var connection = new PostgresConnection(socket, time) { IsWalSender = session.IsWalSender };
+        var connection = new PostgresConnection(socket, time)
+        {
+            IsWalSender = session.IsWalSender,
+            Abandoned = session.Abandoned,
+        };
         try
         {
             await using (connection.AbortOn(cancellation))

@@ -26,6 +26,12 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     volatile bool _isAborted;
     ConnectionFailureException? _silence;
 
+    /// <summary>
+    /// Ends the reads of a session that <see cref="Abandoned"/> may take over. After a shutdown for reading, the notice
+    /// that PgBouncer sends to a queued client would reset the connection, although that client keeps its slot.
+    /// </summary>
+    CancellationTokenSource? _reads;
+
     /// <summary>The address of the server; null for a Unix socket.</summary>
     public IPEndPoint? RemoteEndPoint => socket.RemoteEndPoint as IPEndPoint;
 
@@ -47,6 +53,9 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
 
     /// <summary>Its entry in <see cref="ServerSessions"/>.</summary>
     public IDisposable? Registration { get; set; }
+
+    /// <summary>Takes over the socket if the connection is aborted; null to close it.</summary>
+    public AbandonedLogins? Abandoned { get; set; }
 
     /// <summary>True if Primacy has ended it, so that its server can shut down.</summary>
     public bool HasLeftForShutdown { get; private set; }
@@ -107,13 +116,15 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>Opens a connection whose queries fail if the server stays silent.</summary>
     /// <param name="timeout">The time limit for connecting and, enforced by the server, for each statement.</param>
     /// <param name="cancellation">Aborts the connection, also after it was opened.</param>
+    /// <param name="abandoned">See <see cref="Abandoned"/>.</param>
     public static Task<PostgresConnection> OpenAsync(
         ConnectionSettings settings,
         SessionKind kind,
         TimeSpan timeout,
         TimeProvider time,
-        CancellationToken cancellation
-    ) => OpenWithSilenceLimitAsync(settings, new(kind, timeout, timeout), time, cancellation);
+        CancellationToken cancellation,
+        AbandonedLogins? abandoned = null
+    ) => OpenWithSilenceLimitAsync(settings, new(kind, timeout, timeout) { Abandoned = abandoned }, time, cancellation);
 
     static async Task<PostgresConnection> OpenWithSilenceLimitAsync(
         ConnectionSettings settings,
@@ -138,6 +149,7 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     )
     {
         var connection = await new ConnectionStartup(settings, session, time).OpenAsync(cancellation);
+        connection._reads = session.Abandoned is null ? null : new();
         connection._abort = connection.AbortOn(cancellation);
         return connection;
     }
@@ -156,12 +168,13 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
         _isAborted = true;
         try
         {
-            socket.Shutdown(SocketShutdown.Both);
+            socket.Shutdown(_reads is null ? SocketShutdown.Both : SocketShutdown.Send);
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
             // The connection is already closed.
         }
+        _reads?.Cancel();
     }
 
     public void AbortForShutdown()
@@ -254,7 +267,11 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
                 throw MessageTooLarge(length);
             try
             {
-                await Input.ReceiveAsync(_stream);
+                await Input.ReceiveAsync(_stream, _reads?.Token ?? default);
+            }
+            catch (OperationCanceledException)
+            {
+                throw error ?? (Exception)new EndOfStreamException();
             }
             catch (IOException) when (error is { })
             {
@@ -283,10 +300,14 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     {
         Registration?.Dispose();
         await _abort.DisposeAsync();
+        var heir = _isAborted ? Abandoned : null;
         if (!_isAborted && Output.WrittenCount == 0)
             await SendTerminateAsync();
         _isAborted = true;
-        await _stream.DisposeAsync();
+        if (heir is null)
+            await _stream.DisposeAsync();
+        else
+            heir.Add(socket, _stream);
     }
 
     /// <summary>Aborts the connection if an operation takes too long. Later queries fail with the same error.</summary>

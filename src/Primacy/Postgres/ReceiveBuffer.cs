@@ -23,10 +23,10 @@ internal sealed class ReceiveBuffer
     /// <summary>The buffer that holds the message bodies; valid until the next receive.</summary>
     public byte[] Buffer => _buffer;
 
-    public async ValueTask ReceiveAsync(Stream stream)
+    public async ValueTask ReceiveAsync(Stream stream, CancellationToken cancellation = default)
     {
         MakeRoom();
-        var count = await stream.ReadAsync(_buffer.AsMemory(_end)).ConfigureAwait(false);
+        var count = await stream.ReadAsync(_buffer.AsMemory(_end), cancellation).ConfigureAwait(false);
         if (count == 0)
             throw new EndOfStreamException();
         _end += count;

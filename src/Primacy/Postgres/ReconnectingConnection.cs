@@ -58,25 +58,39 @@ internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAs
 internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
     : ReconnectingClient<PostgresConnection, (string Sql, CancellationToken End), QueryResult>
 {
+    readonly AbandonedLogins? _abandoned = settings.IsRouter ? new(time) : null;
+
     /// <summary>The timestamp of the latest login; null if the latest attempt has not succeeded.</summary>
     public long? LoggedInAt { get; private set; }
 
-    /// <exception cref="TimeoutException">The server has not responded in time.</exception>
+    /// <exception cref="TimeoutException">The server has not responded in time, or a router still hangs.</exception>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellation)
     {
+        if (_abandoned?.MustWait() is true)
+            throw new TimeoutException(TimeoutMessage);
         using var deadline = new Deadline(timeout, time, cancellation);
         try
         {
-            return await SendAsync((sql, deadline.Token));
+            var result = await SendAsync((sql, deadline.Token));
+            _abandoned?.ForgetAll();
+            return result;
         }
         catch (Exception e)
         {
             await DisconnectAsync();
+            if (!deadline.HasExpired && e is not TimeoutException)
+                _abandoned?.ForgetAll();
             cancellation.ThrowIfCancellationRequested();
             if (deadline.HasExpired)
                 throw new TimeoutException(TimeoutMessage, e);
             throw;
         }
+    }
+
+    public override async ValueTask DisposeAsync()
+    {
+        await base.DisposeAsync();
+        _abandoned?.ForgetAll();
     }
 
     /// <summary>Classifies an error of <see cref="QueryAsync"/>.</summary>
@@ -88,6 +102,8 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
         (string Sql, CancellationToken End) request
     )
     {
+        // The next attempt does not wait for a kept session, so that it shows whether logins hang, too.
+        connection.Abandoned = null;
         await using var abort = connection.AbortOn(request.End);
         return await connection.QueryAsync(request.Sql);
     }
@@ -95,7 +111,14 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
     protected override async Task<QueryResult> ConnectAndSendAsync((string Sql, CancellationToken End) request)
     {
         LoggedInAt = null;
-        Connection = await PostgresConnection.OpenAsync(settings, SessionKind.Queries, timeout, time, request.End);
+        Connection = await PostgresConnection.OpenAsync(
+            settings,
+            SessionKind.Queries,
+            timeout,
+            time,
+            request.End,
+            _abandoned
+        );
         LoggedInAt = time.GetTimestamp();
         return await Connection.QueryAsync(request.Sql);
     }

@@ -21,6 +21,12 @@ internal static partial class ServerSocket
     /// <summary>TCP_USER_TIMEOUT of Linux, see tcp(7).</summary>
     const int UserTimeoutOption = 18;
 
+    /// <summary>TCP_INFO of Linux, whose first byte is the state of the connection.</summary>
+    const int InfoOption = 11;
+
+    /// <summary>The place of tcpi_bytes_received in that structure, see linux/tcp.h.</summary>
+    const int BytesReceivedOffset = 128;
+
     static readonly Lock s_users = new();
 
     /// <summary>Tries the addresses of the host in their order, and throws the error of the last one.</summary>
@@ -126,6 +132,30 @@ internal static partial class ServerSocket
     /// <summary>Ends the frequent checks of the network that apply during the login.</summary>
     public static void ConfigureForSession(Socket socket, SessionParameters session) =>
         Configure(socket, KeepAliveSeconds, session.NetworkTimeout ?? TimeSpan.Zero);
+
+    /// <summary>Resumes the frequent checks of the network, by which a connection to a silent host fails.</summary>
+    public static void ConfigureForLogin(Socket socket) => Configure(socket, keepAliveSeconds: 1, NetworkTimeoutMin);
+
+    /// <summary>Checks for a TCP connection that is shut down here, and still open at its other end.</summary>
+    public static bool IsHeldByPeer(Socket socket)
+    {
+        const byte FinWait1 = 4,
+            FinWait2 = 5;
+        return ReadTcpInfo(socket)[0] is FinWait1 or FinWait2;
+    }
+
+    /// <summary>Checks whether the peer of a TCP connection has ever sent data.</summary>
+    public static bool HasReceived(Socket socket) =>
+        BitConverter.ToUInt64(ReadTcpInfo(socket), BytesReceivedOffset) > 0;
+
+    /// <summary>Returns the start of struct tcp_info; zeros if there is none.</summary>
+    static byte[] ReadTcpInfo(Socket socket)
+    {
+        var info = new byte[BytesReceivedOffset + sizeof(ulong)];
+        if (OperatingSystem.IsLinux() && socket is { ProtocolType: ProtocolType.Tcp, SafeHandle.IsClosed: false })
+            socket.GetRawSocketOption((int)ProtocolType.Tcp, InfoOption, info);
+        return info;
+    }
 
     /// <param name="timeout">The time within which packets must be acknowledged; zero for the default.</param>
     static void Configure(Socket socket, int keepAliveSeconds, TimeSpan timeout)

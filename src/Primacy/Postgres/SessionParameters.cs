@@ -22,6 +22,9 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
 
     public bool IsWalSender => Kind is SessionKind.Replication or SessionKind.Standby;
 
+    /// <inheritdoc cref="PostgresConnection.Abandoned"/>
+    public AbandonedLogins? Abandoned { get; init; }
+
     /// <summary>Called when the socket is connected, before the login.</summary>
     public Action? OnHostReached { get; init; }
 

@@ -1,5 +1,10 @@
+using System.Net;
+using System.Net.NetworkInformation;
+using System.Net.Sockets;
 using Npgsql;
+using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Lab.Networking;
 using Primacy.Monitoring;
 using Primacy.Peers;
 using Primacy.Postgres;
@@ -18,20 +23,20 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
 {
     const string PgBouncer = "/usr/sbin/pgbouncer";
 
+    static readonly TimeSpan Brief = TimeSpan.FromSeconds(1);
+
+    /// <summary>Less than the time after which a login is repeated although an earlier one still hangs.</summary>
+    static readonly TimeSpan RecoveryMax = TimeSpan.FromSeconds(20);
+
     readonly int _port = PeerEnvironment.Ports(1)[0];
     PeerEnvironment _files = null!;
     LabCluster _lab = null!;
     string _poolMode = "transaction";
-
-    /// <summary>0 is PgBouncer's default, and means no limit.</summary>
-    int _connectionsMax;
+    string _limits = "";
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     string Address => $"127.0.0.1:{_port}";
-
-    string ClientLogin =>
-        $"Host=127.0.0.1;Port={_port};Username=postgres;Password={_lab.Password};Pooling=false;GSS Encryption Mode=Disable";
 
     public async ValueTask InitializeAsync()
     {
@@ -84,12 +89,12 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     [Fact]
     public async Task Pooler_HasNoConnectionLeftForPrimacy_OnlyWarns_UntilItsClientStopsWriting()
     {
-        (_poolMode, _connectionsMax) = ("session", 1);
+        (_poolMode, _limits) = ("session", "max_db_connections = 1");
         await StartPoolerAsync();
         await using var service = await StartServiceAsync();
         await service.PageShowsAsync("/metrics", "state=\"works\"");
-        await using var client = new NpgsqlConnection(ClientLogin);
-        await client.OpenAsync(Cancellation);
+        await using var source = CreateClient();
+        await using var client = await source.OpenConnectionAsync(Cancellation);
         using var stop = new CancellationTokenSource();
 
         var writing = WriteAsync();
@@ -192,6 +197,105 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
         await LabPolling.UntilAsync(async () => await _lab.QueryScalarAsync<long>(1, Kept, Cancellation) == 0);
     }
 
+    [Fact]
+    public async Task Logins_HangInPgpoolOnAFrozenStandby_OccupyOneProcessEach()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
+        await using var pgpool = await PgpoolServer.StartAsync(_lab, Cancellation);
+        var login = LoginAt(pgpool.Port);
+        var probe = new AddressProbe(
+            WriteAddress.OfPgpool(login, AddressOrigin.Pgpool),
+            Brief,
+            TimeProvider.System,
+            null
+        );
+        await using var collector = new PgpoolClient(login, Brief, TimeProvider.System) { IsInPod = true };
+        await Eventually.Holds(AreAnsweredAsync, "pgpool works");
+
+        _lab.Freeze(2);
+        for (var round = 0; round < 4; round++)
+        {
+            Assert.True((await probe.AskAsync(Cancellation)).HasTimedOut);
+            var report = await collector.GetReportAsync(Cancellation);
+            Assert.True(report.AcceptsNoClients, $"{report}");
+        }
+        var abandoned = CountAbandoned(pgpool.Port);
+        _lab.Thaw(2);
+
+        Assert.InRange(abandoned, 1, 2);
+        await RecoversAsync(AreAnsweredAsync);
+
+        async Task<bool> AreAnsweredAsync() =>
+            (await probe.AskAsync(Cancellation)).Server is not null
+            && (await collector.GetReportAsync(Cancellation)).Error is null;
+    }
+
+    [Fact]
+    public async Task Logins_WaitInABusyPgBouncer_LeaveItsSlotsToClients()
+    {
+        _limits = "max_client_conn = 4\nmax_db_connections = 1";
+        await StartPoolerAsync();
+        var probe = new AddressProbe(new(LoginAt(_port), AddressOrigin.Configured), Brief, TimeProvider.System, null);
+        await Eventually.Holds(IsAnsweredAsync, "PgBouncer works");
+        await using var source = CreateClient();
+        await using var busy = await source.OpenConnectionAsync(Cancellation);
+        await WalEvidenceLab.RunAsync(busy, "BEGIN");
+
+        for (var round = 0; round < 3; round++)
+            Assert.True((await probe.AskAsync(Cancellation)).HasTimedOut);
+
+        await using var further = await source.OpenConnectionAsync(Cancellation);
+        await WalEvidenceLab.RunAsync(busy, "COMMIT");
+        await RecoversAsync(IsAnsweredAsync);
+        Assert.True(await CanCommitAsync());
+
+        async Task<bool> IsAnsweredAsync() => (await probe.AskAsync(Cancellation)).Server is not null;
+    }
+
+    [Fact]
+    public async Task Login_HangsOnTheOldPrimaryBehindAProxy_DoesNotHideTheNewOne()
+    {
+        using var proxy = new TcpListener(IPAddress.Loopback, _port);
+        proxy.Start();
+        await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: observe");
+        service.Timeout = "2s";
+        service.Configure("mode: observe", $"writeAddresses: ['{Address}']");
+        await ForwardUntilReachedAsync(1);
+
+        // A server whose disk hangs still declines TLS.
+        using var hanging = await proxy.AcceptSocketAsync(Cancellation);
+        await hanging.SendAsync("N"u8.ToArray(), Cancellation);
+        await _lab.PartitionAsync(1, Cancellation);
+        await _lab.PromoteAsync(2, Cancellation);
+
+        await ForwardUntilReachedAsync(2).WaitAsync(RecoveryMax, Cancellation);
+
+        async Task ForwardUntilReachedAsync(int server)
+        {
+            var works = service.PageShowsAsync("/metrics", $"state=\"works\",server=\"node-{server}\"}} 1");
+            while (!works.IsCompleted)
+            {
+                await Eventually.Holds(() => works.IsCompleted || proxy.Pending(), "the probe connects");
+                if (proxy.Pending())
+                    _ = new ProxyConnection(await proxy.AcceptSocketAsync(Cancellation), new()).RunAsync(
+                        () => _lab.Instances[server - 1].RealPort,
+                        Cancellation
+                    );
+            }
+            await works;
+        }
+    }
+
+    /// <summary>Counts the connections that their client has closed, in the processes and the listen queue.</summary>
+    static int CountAbandoned(int port) =>
+        IPGlobalProperties
+            .GetIPGlobalProperties()
+            .GetActiveTcpConnections()
+            .Count(one => one.LocalEndPoint.Port == port && one.State is TcpState.CloseWait);
+
+    static Task RecoversAsync(Func<Task<bool>> isAnswered) =>
+        Eventually.Holds(isAnswered, "it responds again").WaitAsync(RecoveryMax, Cancellation);
+
     ConnectionSettings LoginAt(int port) =>
         new()
         {
@@ -235,14 +339,19 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
             auth_type = scram-sha-256
             auth_file = {_files["users"]}
             pool_mode = {_poolMode}
-            max_db_connections = {_connectionsMax}
+            {_limits}
 
             """
         );
 
+    NpgsqlDataSource CreateClient() =>
+        NpgsqlDataSource.Create(
+            $"Host=127.0.0.1;Port={_port};Username=postgres;Password={_lab.Password};Pooling=false;GSS Encryption Mode=Disable"
+        );
+
     async Task<bool> CanCommitAsync()
     {
-        await using var source = NpgsqlDataSource.Create(ClientLogin);
+        await using var source = CreateClient();
         await using var insert = source.CreateCommand("INSERT INTO orders DEFAULT VALUES");
         return await Record.ExceptionAsync(() => insert.ExecuteNonQueryAsync(Cancellation)) is null;
     }

@@ -36,6 +36,9 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
 
     public RepairRun? Run => _host!.Repairs.GetLatestRun(Cluster);
 
+    /// <summary>The cluster's 'timeout' in the next <see cref="Configure"/>.</summary>
+    public string Timeout { get; set; } = "20s";
+
     /// <summary>The number of checks so far.</summary>
     public long Cycle => _host!.Feed.Newest[Cluster].Cycle;
 
@@ -97,7 +100,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
                 instances: [{{string.Join(", ", instances)}}]
                 user: primacy
                 password: "{{password}}"
-                timeout: 20s
+                timeout: {{Timeout}}
                 keepFiringFor: 1s
                 repair: { {{repair}} }
                 {{more}}
