@@ -19,16 +19,13 @@ internal sealed partial record FenceSettings(bool? ReadOnly, string? StandbyName
 
     /// <summary>
     /// Sets the fence in psql, in one line for an operator. It builds <see cref="Name"/> on the server, since probes
-    /// do not read which file a setting comes from. The sessions end before the reload, because PgBouncer 1.26 would
-    /// keep their clients read-only on the new primary.
+    /// do not read which file a setting comes from.
     /// </summary>
     public const string SetScript =
         $"SELECT format('ALTER SYSTEM SET synchronous_standby_names = %L', concat('{Mark}', "
         + "max('_' || setting) FILTER (WHERE name = 'default_transaction_read_only'), "
         + "max('_x' || encode(convert_to(setting, 'UTF8'), 'hex')) FILTER (WHERE name = 'synchronous_standby_names'))), "
-        + "'ALTER SYSTEM SET default_transaction_read_only = on', "
-        + "'SELECT count(pg_terminate_backend(pid)), pg_reload_conf() FROM pg_stat_activity "
-        + "WHERE datid > 0 AND client_port IS NOT NULL AND pid <> pg_backend_pid()', "
+        + "'ALTER SYSTEM SET default_transaction_read_only = on', 'SELECT pg_reload_conf()', "
         + "'SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_xid IS NOT NULL' "
         + "FROM pg_settings WHERE sourcefile LIKE '%/postgresql.auto.conf' "
         + $@"HAVING current_setting('synchronous_standby_names') NOT LIKE '{Mark}%' \gexec";

@@ -118,8 +118,7 @@ internal sealed class FenceAttempt(
     /// </remarks>
     async Task<string?> TrySetAsync(IPAddress[] spared)
     {
-        _hasEndedSessions = MoveRouter is null;
-        var reload = _hasEndedSessions ? ClientSessions.EndAllButReadersAndReload(access, spared) : null;
+        var reload = MoveRouter is null ? ClientSessions.EndAllButReadersAndReload(access, spared) : null;
         try
         {
             return await new SettingsFence(session, time, cancellation).SetAsync(former, reload)
@@ -129,7 +128,6 @@ internal sealed class FenceAttempt(
         // Operators make postgresql.auto.conf read-only.
         catch (ServerErrorException rejected) when (rejected.Severity is "ERROR")
         {
-            _hasEndedSessions = false;
             return rejected.MessageText;
         }
     }

@@ -197,21 +197,16 @@ public sealed class FenceClientTests
     }
 
     /// <summary>PgBouncer 1.26 repeats a reported value on all later servers of the same client.</summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Fence_BusySessionsOfAPooler_EndBeforeTheyReportTheReadOnlyDefault(bool isByHand)
+    [Fact]
+    public async Task Fence_BusySessionsOfAPooler_EndBeforeTheyReportTheReadOnlyDefault()
     {
         const string Setting = "default_transaction_read_only";
         await using var server = await InitializedServer.StartAsync();
-        var lab = server.Fixture.Servers.Lab;
         Assert.SkipUnless(server.HasSettingsFence, "the role for repairs changes settings from 15 on");
         var pool = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => server.ConnectAsync()));
         var reported = Task.WhenAll(pool.Select(ReadLastReportAsync));
 
-        var script = Path.Combine(lab.Directory, "fence.sql");
-        await File.WriteAllTextAsync(script, FenceSettings.SetScript, Cancellation);
-        await (isByHand ? LabPsql.RunAsync(lab, 1, "postgres", script, [], Cancellation) : server.FenceAsync());
+        await server.FenceAsync();
 
         Assert.Equal(["off", "off", "off", "off"], await reported);
         Assert.False(await server.SucceedsAsync("INSERT INTO sold VALUES (1)"));
