@@ -38,6 +38,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(500);
 
     readonly AbandonedLogins _abandoned = new(time);
+    AddressReport? _lastFailure;
 
     /// <summary>False for pgpool, which serves its queue in order, and ends all sessions in a failover.</summary>
     public bool MayBeProxy => address.Origin is not AddressOrigin.Pgpool;
@@ -58,8 +59,8 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         // A proxy whose server is silent sends nothing, and may pass the next login to another server.
         if (MayBeProxy)
             _abandoned.ForgetUnanswered();
-        if (_abandoned.MustWait())
-            return new(report with { Error = Describe(new TimeoutException()), HasTimedOut = true }, null);
+        if (_abandoned.MustWait() && _lastFailure is not null)
+            return new(_lastFailure, null);
         var deadline = new Deadline(timeout, time, cancellation);
         var isHanging = false;
         PostgresConnection? session = null;
@@ -96,7 +97,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
                     error is ServerErrorException
                     || ProbeFailureClassifier.Classify(error, "").Failure is ProbeFailure.Disconnected,
             };
-            return new(report, null);
+            return new(_lastFailure = report, null);
         }
         finally
         {

@@ -10,11 +10,11 @@ namespace Primacy.Postgres;
 /// </remarks>
 internal sealed class AbandonedLogins(TimeProvider time)
 {
-    /// <summary>A router may hold a connection for ever, although it serves new ones.</summary>
-    static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(30);
-
-    /// <summary>The factor by which each further connection that it holds prolongs the pause.</summary>
-    const int PauseFactor = 4;
+    /// <summary>
+    /// A router may hold a connection for ever, although it serves new ones. The next attempt has to end before the
+    /// last report is outdated, and before a repair gives up waiting for a router, both after 30 seconds.
+    /// </summary>
+    static readonly TimeSpan Pause = TimeSpan.FromSeconds(15);
 
     readonly List<Login> _logins = [];
 
@@ -35,8 +35,7 @@ internal sealed class AbandonedLogins(TimeProvider time)
     public bool MustWait()
     {
         Close(one => !ServerSocket.IsHeldByPeer(one.Socket));
-        return _logins is [.., var newest]
-            && time.GetElapsedTime(newest.AbandonedAt) < FirstPause * Math.Pow(PauseFactor, _logins.Count - 1);
+        return _logins is [.., var newest] && time.GetElapsedTime(newest.AbandonedAt) < Pause;
     }
 
     /// <summary>Stops waiting for the connections on which not a single byte has arrived.</summary>

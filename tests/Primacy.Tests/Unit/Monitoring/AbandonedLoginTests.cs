@@ -47,12 +47,12 @@ public sealed class AbandonedLoginTests : IDisposable
     }
 
     [Fact]
-    public async Task Probe_QueriesHang_LogsInAgainAfterGrowingPauses()
+    public async Task Probe_QueriesHang_LogsInAgainAfterAPause()
     {
         var probe = CreateProbe(AddressOrigin.Configured);
         Assert.True(await ConnectsAsync(probe));
 
-        foreach (var seconds in (int[])[30, 120, 480])
+        foreach (var seconds in (int[])[15, 15, 15])
         {
             _time.Advance(TimeSpan.FromSeconds(seconds - 1));
             Assert.False(await ConnectsAsync(probe));
