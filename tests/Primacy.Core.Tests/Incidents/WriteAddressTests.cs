@@ -431,9 +431,9 @@ public sealed class WriteAddressTests
     [Fact]
     public void Pgpool_IsListedAsAnAddressOfTheApplication_NamesASilentStandbyAllTheSame()
     {
-        Pass(10, "a", "claim pgpool a=primary b=standby c=standby");
+        Pass(1, "a", "claim pgpool closed");
         _reports = [new(_step.View.Evidence.ManagerReports[0].Source, AddressOrigin.Configured)];
-        Pass(10, "a");
+        Pass(3, "a");
 
         Pass(15, Hanging, "c timed-out");
 

@@ -74,7 +74,7 @@ internal static class AddressFaults
 
     /// <summary>Describes the broken addresses if the primary has been written to since they began to fail.</summary>
     /// <param name="isWritten">True if that still goes on.</param>
-    /// <param name="wasBusy">True if the pooler was found busy before, which a restart of Primacy does not refute.</param>
+    /// <param name="wasBusy">True if the pooler was found busy, as before a restart of Primacy.</param>
     public static Blockage DescribeBesideWrites(ClusterView view, Member primary, bool isWritten, bool wasBusy)
     {
         var broken = FindBroken(view);
