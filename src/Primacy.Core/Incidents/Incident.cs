@@ -60,7 +60,7 @@ internal sealed record Incident
     /// <summary>True if its critical alert replaces a warning.</summary>
     public bool IsEscalated => WasWarning || Loss is { IsEscalated: true };
 
-    /// <summary>True if the page about an outage or a silent primary was open when it fired.</summary>
+    /// <summary>True if the page about an outage, or a silent or outdated primary, was open when it fired.</summary>
     public bool FollowsPage { get; init; }
 
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>

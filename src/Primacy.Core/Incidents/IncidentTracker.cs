@@ -57,7 +57,10 @@ internal static class IncidentTracker
     static bool IsPageOfFailover(Incident incident) =>
         incident
             is { IsOpenPage: true }
-                and ({ Verdict.IsOutage: true } or { Code: VerdictCode.IsolatedPrimarySuspected });
+                and (
+                    { Verdict.IsOutage: true }
+                    or { Code: VerdictCode.IsolatedPrimarySuspected or VerdictCode.OutdatedPrimary }
+                );
 
     static Incident? Find(EquatableArray<Incident> open, VerdictCode code)
     {

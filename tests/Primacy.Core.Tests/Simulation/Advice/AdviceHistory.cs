@@ -257,5 +257,10 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
         _scheduler.After(2 * StepMilliseconds, FollowAdvice);
     }
 
-    void Trace(string text) => _trace.Add($"{_scheduler.NowMilliseconds, 8} {text}");
+    /// <summary>Notes a fault or a step of the operator. Each is an event that may page.</summary>
+    void Trace(string text)
+    {
+        _cluster.Events++;
+        _trace.Add($"{_scheduler.NowMilliseconds, 8} {text}");
+    }
 }

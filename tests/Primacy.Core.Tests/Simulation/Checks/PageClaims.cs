@@ -30,7 +30,11 @@ static class PageClaims
         // The operator's own plan reports a choice.
         if (present.Instance != kept && present.Basis is not RecommendationBasis.Chosen)
             yield return $"to keep {kept}";
-        else if (advice.LosesNothing && split.Split!.Sides.Any(one => one.Instance != kept && one.ClientCommits > 0))
+        else if (
+            advice.LosesNothing
+            && !present.LosesNothing
+            && split.Split!.Sides.Any(one => one.Instance != kept && one.ClientCommits > 0)
+        )
             yield return "that nothing would be lost";
     }
 

@@ -42,7 +42,11 @@ sealed class SimulatedReceiver(EventScheduler scheduler, SimulatedCluster cluste
         if (SplitUpdates.AppliesTo(change) && SplitUpdates.FindDelay(change, sent, sent.LastOrDefault()) is null)
             return;
         sent.Add(incident);
-        if (Notice.Classify(sent)[^1] is { IsPage: true } page && !ReportsFaultOfRepair(incident))
+        if (
+            Notice.Classify(sent)[^1] is { IsPage: true } page
+            && !ReportsFaultOfRepair(incident)
+            && !ReversesAdvice(sent)
+        )
             _pages.Add($"{incident.Code} {page.Reason} at {scheduler.NowMilliseconds} ms");
         Require(
             _pages.Count <= PagesMax * cluster.Events,
@@ -66,6 +70,16 @@ sealed class SimulatedReceiver(EventScheduler scheduler, SimulatedCluster cluste
                 $"pages: since {since} ms, {incident} wrongly says {claim}"
             );
     }
+
+    /// <summary>A person who follows the earlier advice would stop the wrong server, so no limit applies.</summary>
+    static bool ReversesAdvice(List<Incident> sent) =>
+        sent
+            is [
+                ..,
+                { Verdict.Recommendation: PrimaryRecommendation.Keep before },
+                { Verdict.Recommendation: PrimaryRecommendation.Keep now },
+            ]
+        && before.Instance != now.Instance;
 
     /// <summary>A step that fails and a fence that leaks are events of their own.</summary>
     static bool ReportsFaultOfRepair(Incident incident) =>

@@ -169,7 +169,10 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
         for (var round = 0; round < 20; round++)
         {
             var report = await probe.AskAsync(Cancellation);
-            Assert.True(report.Server == new ReachedServer(started, IsInRecovery: false), $"{report}");
+            Assert.True(
+                report.Server == new ReachedServer(started, IsInRecovery: false) { ClientHost = "127.0.0.1" },
+                $"{report}"
+            );
         }
 
         Assert.Empty(pgpool.Commands);
