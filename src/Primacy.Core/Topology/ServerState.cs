@@ -216,7 +216,7 @@ internal sealed record ConnectionUsage(
     /// <summary>The name of a client that uses a Unix socket.</summary>
     public const string LocalClient = "local";
 
-    /// <summary>The addresses of clients that have lately begun or ended a statement. They are not stored.</summary>
+    /// <summary>The addresses of clients in a transaction that is not stuck. They are not stored.</summary>
     public EquatableArray<string> ActiveHosts { get; init; }
 
     /// <summary>The <see cref="ClientCommit.Transaction"/> of each waiting session. They are not stored.</summary>

@@ -156,7 +156,7 @@ internal static class ProbeQuery
                EXTRACT(EPOCH FROM clock_timestamp() - max(backend_start) FILTER (WHERE is_application))::float8,
                {GuardSessionName.Aggregate},
                string_agg(DISTINCT COALESCE(host(client_addr), '{ConnectionUsage.LocalClient}'), ' ')
-                   FILTER (WHERE is_application AND state_change > now() - interval '10 s')
+                   FILTER (WHERE is_application AND state <> 'idle' AND state_change > now() - interval '10 s')
           FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id,
                        backend_type = 'client backend' AS is_client,
                        {SessionQueries.IsApplication} AND state <> 'starting'

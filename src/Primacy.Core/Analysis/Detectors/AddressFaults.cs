@@ -138,7 +138,7 @@ internal static class AddressFaults
         || view.Evidence.ManagerReports.Any(one => one.IsRouter && one.Source == address.Report.Address);
 
     /// <summary>
-    /// A pooler that is paused or full of stuck sessions makes statements wait, too, but passes none on to the primary.
+    /// A pooler that is paused or full of stuck sessions makes statements wait, too, but runs none on the primary.
     /// Returns null if its host is unknown.
     /// </summary>
     static bool? IsBusyPooler(ClusterView view, AddressStatus address, Member primary) =>
