@@ -100,6 +100,8 @@ internal static class AlertmanagerAlerts
     {
         var incident = delivery.Event.Incident;
         var alerts = new JsonArray(AlertOf(incident, WebhookLabels.Of(incident), context, lasts));
+        if (incident.WasWarning)
+            alerts.Add((JsonNode)EndOfWarning(incident, context));
         Notice[] notices = [.. delivery.Earlier.Append(delivery.Notice).OfType<Notice>()];
         var number = 0;
         foreach (var (index, notice) in notices.Index().Where(one => one.Item.IsUrgent))
@@ -132,6 +134,13 @@ internal static class AlertmanagerAlerts
             alerts.Add((JsonNode)alert);
         }
         return JsonRequests.Write(alerts);
+    }
+
+    /// <summary>The warning has other labels than the critical alert that has replaced it.</summary>
+    static JsonObject EndOfWarning(Incident incident, NotifierContext context)
+    {
+        var warning = incident with { Verdict = incident.Verdict with { IsUnconfirmed = true } };
+        return AlertOf(warning, WebhookLabels.Of(warning), context, lasts: TimeSpan.Zero);
     }
 
     static JsonObject AlertOf(Incident incident, WebhookLabels labels, NotifierContext context, TimeSpan lasts)

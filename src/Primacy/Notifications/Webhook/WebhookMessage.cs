@@ -80,7 +80,7 @@ internal sealed record WebhookMessage(
         var incident = delivery.Event.Incident;
         var replacesWarning = delivery.Earlier is [.., var last]
             ? last.Incident.Verdict.Severity < incident.Verdict.Severity
-            : incident.IsEscalated;
+            : incident.Loss is { IsEscalated: true };
         if (replacesWarning)
             yield return EndOfWarning(incident, page);
         if (incident.Phase is IncidentPhase.Resolved && delivery.Earlier.Any(one => one.IsUpdate))

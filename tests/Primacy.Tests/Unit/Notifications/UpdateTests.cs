@@ -2,6 +2,7 @@ using System.Text.Json;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Notifications;
+using Primacy.Notifications.Alertmanager;
 using Primacy.Notifications.Webhook;
 using Primacy.Peers.Stacks;
 using Primacy.Tests.Storage;
@@ -76,6 +77,26 @@ public sealed class UpdateTests
             [(true, true), (true, false), (false, true)],
             receiver.Alerts.Select(one => (one.IsFiring, one.IsCritical))
         );
+    }
+
+    [Fact]
+    public async Task Alertmanager_WarningBecomesCritical_GetsTheEndOfTheWarning()
+    {
+        await using var hook = await RecordingReceiver.Start();
+        await using var harness = new OutboxHarness();
+        harness.Run(new Receiver("alertmanager", new AlertmanagerOptions { Urls = [hook.Url] }));
+
+        harness.Append(TestIncidents.FiredEvent(TestIncidents.Firing("orders") with { WasWarning = true }));
+
+        await Eventually.Holds(() => hook.Bodies.Any(), "it is sent");
+        var ends = JsonElement
+            .Parse(hook.Bodies[0])
+            .EnumerateArray()
+            .ToDictionary(
+                one => $"{one.GetProperty("labels").GetProperty("severity")}",
+                one => one.GetProperty("endsAt").GetDateTimeOffset()
+            );
+        Assert.InRange((ends["critical"] - ends["warning"]).TotalMinutes, 3.9, 4.1);
     }
 
     /// <summary>Sends these states and the resolution, and returns the alerts of each message.</summary>
