@@ -81,6 +81,9 @@ internal enum CauseCode
     /// <summary>The primary has been written to since that address began to fail, so only new sessions do.</summary>
     WritesContinue,
 
+    /// <summary>Those writes have ended, too.</summary>
+    WritesEnded,
+
     /// <summary>The pooler at that address serves its clients, and only has no connection left for Primacy.</summary>
     PoolerBusy,
 

@@ -73,6 +73,9 @@ internal sealed class Digest(Incident incident)
     public (bool AwaitAddress, bool StillWrite) Clients =>
         (Verdict.Has(CauseCode.AwaitsAddress), Verdict.Has(CauseCode.WritesContinue));
 
+    /// <summary>True if the writes that went on beside a failing address have ended.</summary>
+    public bool HaveWritesEnded => Verdict.Has(CauseCode.WritesEnded);
+
     public RepairProgress? Repair => incident.Repair;
 
     public Loss? Loss => incident.Loss;

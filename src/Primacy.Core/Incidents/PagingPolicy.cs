@@ -79,6 +79,7 @@ internal static class PagingPolicy
         || now.Primaries.Except(told.Last.Primaries).Any()
         || (told.Last.Keep is not null && now.Keep != told.Last.Keep)
         || HasDivergedFurther(told.Last, now)
+        || (now.HaveWritesEnded && !told.Last.HaveWritesEnded)
         || (now.Clients.AwaitAddress && !told.Last.Clients.AwaitAddress);
 
     /// <summary>Checks whether more servers or more data are at risk, or earlier advice no longer holds.</summary>
@@ -110,6 +111,7 @@ internal static class PagingPolicy
                 || now.Primaries != last.Primaries
                 || now.Leaking.Except(last.Leaking).Any()
                 || now.Clients != last.Clients
+                || (now.HaveWritesEnded && !last.HaveWritesEnded)
                 // An operator's choice is notified as the progress of its repair.
                 || (now.Advice is not { Basis: RecommendationBasis.Chosen } && HasOtherFindings(last, now)),
         };

@@ -70,6 +70,12 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
         );
         var age = view.At - (incident?.Since ?? FailingSince(view));
         var isWarning = finding.Has(CauseCode.PoolerBusy) || (isWritten && !HasOtherWay(view) && age < Delays.Settling);
+        if (At - lastWrite >= Delays.Calm)
+            finding = finding with
+            {
+                Summary = $"Nothing is written on {Instance} any more. {finding.Summary}",
+                Causes = [.. finding.Causes, new(CauseCode.WritesEnded, [Instance])],
+            };
         return assessment.WithFault(finding with { IsUnconfirmed = isWarning });
     }
 

@@ -268,6 +268,23 @@ public sealed class WriteAddressTests
     }
 
     [Fact]
+    public void Page_AboutNewSessions_IsUpdatedWhenTheWritesEndToo_AlsoIfItIsAcknowledged()
+    {
+        Pass(10, "a", Writing);
+        Pass(70, Refused);
+        var page = _sent[^1].Incident;
+
+        Pass(32, Refused, "a primary tl=1");
+
+        Assert.StartsWith(
+            "Nothing is written on a any more.",
+            _sent[^1].Incident.Verdict.Summary,
+            StringComparison.Ordinal
+        );
+        Assert.True(PagingPolicy.EndsAcknowledgement(Told.Of(page), new(_sent[^1].Incident)));
+    }
+
+    [Fact]
     public void Page_IsCorrectedOnce_IfClientsTurnOutToWriteNowAndThen()
     {
         Pass(10, "a");

@@ -118,6 +118,7 @@ internal static class WritesBlocked
                     or CauseCode.AddressFails
                     or CauseCode.AddressIntermittent
                     or CauseCode.WritesContinue
+                    or CauseCode.WritesEnded
                 )
         );
 
