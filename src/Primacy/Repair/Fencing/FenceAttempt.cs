@@ -118,7 +118,9 @@ internal sealed class FenceAttempt(
     /// </remarks>
     async Task<string?> TrySetAsync(IPAddress[] spared)
     {
-        var reload = MoveRouter is null ? ClientSessions.EndAllButReadersAndReload(access, spared) : null;
+        var reload = MoveRouter is null
+            ? new Reload(ClientSessions.EndAllButReadersAndReload(access, spared), () => _hasEndedSessions = true)
+            : null;
         try
         {
             return await new SettingsFence(session, time, cancellation).SetAsync(former, reload)

@@ -33,7 +33,7 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     /// <summary>Sets the fence unless it is there. Returns false if it has no effect.</summary>
     /// <param name="reload">A query that ends sessions before it reloads the configuration; null to end none.</param>
     /// <exception cref="ServerErrorException">The server rejects ALTER SYSTEM.</exception>
-    public async Task<bool> SetAsync(FenceSettings former, string? reload = null)
+    public async Task<bool> SetAsync(FenceSettings former, Reload? reload = null)
     {
         try
         {
@@ -77,7 +77,7 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>
         FenceSettings.Parse(await StandbyNamesSetting.ReadAsync(session));
 
-    Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet, string? reload = null) =>
+    Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet, Reload? reload = null) =>
         new StandbyNamesSetting(session, time, cancellation).ChangeAsync(
             statements,
             value => FenceSettings.Parse(value) is not null == isSet,

@@ -16,14 +16,15 @@ internal sealed class StandbyNamesSetting(PostgresConnection session, TimeProvid
     /// configuration file has an error.
     /// </summary>
     /// <param name="isChanged">Checks a value of the setting.</param>
-    /// <param name="reload">The query that reloads the configuration; null for one that does nothing else.</param>
+    /// <param name="reload">Null to reload the configuration, and do nothing else.</param>
     public async Task<bool> ChangeAsync(
         IEnumerable<string> statements,
         Func<string, bool> isChanged,
-        string? reload = null
+        Reload? reload = null
     )
     {
-        await session.QueryAfterAsync([.. statements], reload ?? "SELECT pg_reload_conf()");
+        await session.QueryAfterAsync([.. statements], reload?.Sql ?? "SELECT pg_reload_conf()");
+        reload?.OnDone();
         for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
         {
             if (isChanged(await ReadAsync(session)))
@@ -33,3 +34,7 @@ internal sealed class StandbyNamesSetting(PostgresConnection session, TimeProvid
         return false;
     }
 }
+
+/// <summary>A query that does more than reload the configuration.</summary>
+/// <param name="OnDone">Called as soon as the server has run it.</param>
+internal sealed record Reload(string Sql, Action OnDone);
