@@ -26,7 +26,9 @@ internal sealed partial record ClientClaim(string Sentence, bool IsAboutLogins)
     [GeneratedRegex(@"(?<=\.) |\n")]
     private static partial Regex EndOfSentence();
 
-    [GeneratedRegex("(?i)new sessions (through .* )?(fail|hang)|clients cannot connect|new clients cannot write")]
+    [GeneratedRegex(
+        "(?i)new sessions (through .* )?(fail|hang)|clients cannot connect|new clients cannot write|gives it no connection"
+    )]
     private static partial Regex LoginsFail();
 
     [GeneratedRegex(
