@@ -26,6 +26,21 @@ internal static class PagingPolicy
     }
 
     /// <summary>
+    /// Returns an incident as a receiver knows it. One that became critical while it was muted ends as the warning
+    /// that was sent, because receivers identify an alert by its labels.
+    /// </summary>
+    /// <param name="sent">The incident in each notification that the receiver has had.</param>
+    public static Incident AsTold(Incident incident, IReadOnlyList<Incident> sent) =>
+        incident is { Phase: IncidentPhase.Resolved, WasWarning: true }
+        && sent is [.., { Verdict.Severity: Severity.Warning }]
+            ? incident with
+            {
+                Verdict = incident.Verdict with { IsUnconfirmed = true },
+                WasWarning = false,
+            }
+            : incident;
+
+    /// <summary>
     /// An incident pages once, and again only if it gets worse or needs a person. What Primacy merely finds out about
     /// an event is an update once that has had its pages. A further fault always pages, and so does the
     /// opposite advice.

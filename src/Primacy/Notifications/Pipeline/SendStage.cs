@@ -94,10 +94,12 @@ internal sealed partial class SendStage(
         var isNew = delivery is { IsRepeat: false, Event.Incident.Phase: IncidentPhase.Firing };
         var sent = isNew && delivery.Event.Kind is IncidentEventKind.Fired ? [] : ReadDelivered(claimed.Queued);
         var notices = Notice.Classify([.. sent, delivery.Event.Incident]);
+        var change = claimed.Message.Event;
         return claimed with
         {
             Message = claimed.Message with
             {
+                Event = change with { Incident = PagingPolicy.AsTold(change.Incident, sent) },
                 Earlier = [.. notices.Take(sent.Length)],
                 Notice = isNew ? notices[^1] : null,
             },

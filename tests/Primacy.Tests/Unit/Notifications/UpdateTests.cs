@@ -65,6 +65,23 @@ public sealed class UpdateTests
         Assert.Equal(["firing critical", "resolved critical"], await SendAsync(TestIncidents.Firing("orders")));
 
     [Fact]
+    public async Task Resolution_OnlyTheWarningWasSent_EndsThatWarning()
+    {
+        await using var hook = await RecordingReceiver.Start();
+        await using var harness = new OutboxHarness();
+        harness.Run(new Receiver("hook", new WebhookOptions(hook.Url)));
+        var page = TestIncidents.Firing("orders") with { WasWarning = true };
+        var warning = page with { Verdict = page.Verdict with { IsUnconfirmed = true }, WasWarning = false };
+
+        harness.Append(TestIncidents.FiredEvent(warning));
+        await Eventually.Holds(() => harness.Records.Any(one => one.IsDelivered is true), "the warning is sent");
+        harness.Append(TestIncidents.ResolvedEvent(TestIncidents.Resolved(page)));
+
+        await Eventually.Holds(() => hook.Bodies.Count() == 2, "the resolution is sent");
+        Assert.Equal(["firing warning", "resolved warning"], hook.Bodies.Select(Describe));
+    }
+
+    [Fact]
     public async Task ReceiverOfCampaigns_GetsAnUpdateAndTheEnd_CountsEachMessageOnce()
     {
         using var receiver = new AlertReceiver(new());
