@@ -16,7 +16,10 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
     /// <summary>The time by which polls and clients may be behind a server.</summary>
     static TimeSpan Delay => TimeSpan.FromSeconds(10);
 
-    public TimeSpan Length => TimeSpan.FromTicks(Periods.Sum(one => one.Length.Ticks));
+    /// <summary>The time within its periods in which writes may have worked, as at an address that flaps.</summary>
+    public TimeSpan PausedFor { get; private init; }
+
+    public TimeSpan Length => new(Math.Max(0, Periods.Sum(one => one.Length.Ticks) - PausedFor.Ticks));
 
     /// <summary>Returns null if no outage was observed.</summary>
     public static WriteOutage? Of(IncidentGroup group, EventObservations observed, DateTimeOffset now)
@@ -30,12 +33,18 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
         foreach (var outage in group.Outages)
         {
             var period = EndAtFirstCommit(new(outage.Since, FindEnd(outage, now)), observed);
-            if (!measured.Exists(one => Includes(one, period, outage)))
-                parts.Add(AtLeast(period, observed));
+            if (measured.Exists(one => Includes(one, period, outage)))
+                continue;
+            var watched = AtLeast(period, observed);
+            var length = outage.ResolvedAt is null ? outage.Duration + (now - outage.LastSeen) : outage.Duration;
+            parts.Add(watched with { PausedFor = watched.Length > length ? watched.Length - length : default });
         }
         return parts is []
             ? null
-            : new(Period.Unite(parts.SelectMany(one => one.Periods)), parts.Max(one => one.Bound));
+            : new(Period.Unite(parts.SelectMany(one => one.Periods)), parts.Max(one => one.Bound))
+            {
+                PausedFor = new(parts.Sum(one => one.PausedFor.Ticks)),
+            };
     }
 
     /// <summary>
@@ -66,11 +75,17 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
             }
             : period;
 
-    /// <summary>A primary that Primacy cannot reach may serve clients. A commit that waits is in the WAL.</summary>
+    /// <summary>
+    /// A primary that Primacy cannot reach may serve the clients, unless their address fails: its commits are then
+    /// those of others, on its side of a partition. A commit that waits is in the WAL.
+    /// </summary>
     static bool Includes(Period measured, Period alert, Incident outage) =>
         measured.Overlaps(alert)
         && alert.Until <= measured.Until + Delay
-        && (outage.Code is VerdictCode.NoPrimary || alert.From >= measured.From - Delay);
+        && (
+            (outage.Code is VerdictCode.NoPrimary && !outage.Verdict.Has(CauseCode.AddressFails))
+            || alert.From >= measured.From - Delay
+        );
 
     static WriteOutage OfFailover(Incident failover, IncidentGroup group, EventObservations observed)
     {

@@ -48,6 +48,14 @@ internal sealed record Incident
     /// </summary>
     public TimeSpan ObservedFor { get; init; }
 
+    /// <summary>
+    /// The part of an outage's time in which writes may have worked: it was absent in between, or Primacy was down.
+    /// </summary>
+    public TimeSpan PausedFor { get; init; }
+
+    /// <summary>The time for which an outage is known to have lasted.</summary>
+    public TimeSpan Duration => LastSeen - Since > PausedFor ? LastSeen - Since - PausedFor : TimeSpan.Zero;
+
     /// <summary>True if an earlier verdict since the alert has named the cause of this outage.</summary>
     public bool HadCause { get; init; }
 

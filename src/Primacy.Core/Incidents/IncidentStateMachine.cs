@@ -52,10 +52,12 @@ internal static class IncidentStateMachine
         {
             if (detection is Detection.Absent)
                 return (Resolve(current, now), IncidentEventKind.Withdrawn);
-            var observedFor = isInhibited
-                ? TimeSpan.Zero
-                : current.ObservedFor + (verdict is null ? default : observed);
-            pending = current with { Verdict = verdict ?? current.Verdict, LastSeen = now, ObservedFor = observedFor };
+            var presentFor = verdict is null ? TimeSpan.Zero : observed;
+            pending = SeenAgain(current, presentFor, now) with
+            {
+                Verdict = verdict ?? current.Verdict,
+                ObservedFor = isInhibited ? TimeSpan.Zero : current.ObservedFor + presentFor,
+            };
         }
         if (verdict is not null && !isInhibited && pending.ObservedFor >= policy.ForIncident(pending))
             return (Fire(pending, now), IncidentEventKind.Fired);
@@ -78,12 +80,23 @@ internal static class IncidentStateMachine
                 ? (Resolve(firing, now), IncidentEventKind.Resolved)
                 : (firing with { ObservedFor = absentFor }, null);
         }
-        var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
+        var seen = SeenAgain(firing, observed, now) with { ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
         var (next, change) = Restate(seen, verdict);
         return change is not null && isInhibited ? (seen, null) : (next, change);
     }
+
+    /// <param name="presentFor">The part of the time since it was last seen that belongs to its condition.</param>
+    static Incident SeenAgain(Incident incident, TimeSpan presentFor, DateTimeOffset now) =>
+        incident with
+        {
+            LastSeen = now,
+            PausedFor =
+                incident.Verdict.IsOutage && now - incident.LastSeen > presentFor
+                    ? incident.PausedFor + (now - incident.LastSeen - presentFor)
+                    : incident.PausedFor,
+        };
 
     /// <summary>Gives a firing incident a new verdict, with an event if that is news.</summary>
     public static (Incident Next, IncidentEventKind? Event) Restate(Incident firing, Verdict verdict)

@@ -47,7 +47,7 @@ internal static class Resolution
             { IsLossless: true } => " No commit was lost.",
             _ => "",
         };
-        var duration = HumanReadable.Elapsed(resolved.LastSeen - resolved.Since);
+        var duration = HumanReadable.Elapsed(resolved.Duration);
         // The outage may have gone on while Primacy was down.
         return $"{title}. {effect} {duration}, as last seen at {HumanReadable.Utc(resolved.LastSeen)}.{loss}";
     }

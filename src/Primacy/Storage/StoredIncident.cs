@@ -32,7 +32,8 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadCause = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] int MostSubjects = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasWarning = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool FollowsPage = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool FollowsPage = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] TimeSpan PausedFor = default
 )
 {
     public static string Write(Incident incident) =>

@@ -39,6 +39,27 @@ public sealed class WriteOutageTests
         Assert.Equal((20, "Exact"), Measure(Observed(5, 140), incident with { Loss = exported }));
     }
 
+    /// <summary>Clients beside a cut-off primary commit until second 120, while those at the address wait.</summary>
+    [Theory]
+    [InlineData(true, 30, "AtLeast")]
+    [InlineData(false, 11, "Exact")]
+    public void Partition_CountsFromTheFailureOfTheAddress(bool hasAddressFailed, int seconds, string bound)
+    {
+        var alert = Of(VerdictCode.NoPrimary, 101, 129);
+        if (hasAddressFailed)
+            alert = alert with { Verdict = alert.Verdict with { Causes = [new(CauseCode.AddressFails)] } };
+
+        Assert.Equal((seconds, bound), Measure(Observed(120, 131), alert));
+    }
+
+    [Fact]
+    public void AddressThatFailsNowAndThen_AddsNoTimeInWhichItWorked()
+    {
+        var alert = Of(VerdictCode.WritesBlocked, 140, 200) with { PausedFor = TimeSpan.FromSeconds(45) };
+
+        Assert.Equal((47, "AtLeast"), Measure(Observed(99, 131), alert));
+    }
+
     [Fact]
     public void CommitsThatWaitOnTheNewPrimary_AddALowerBound() =>
         Assert.Equal((92, "AtLeast"), Measure(Observed(99, 131), Of(VerdictCode.WritesBlocked, 140, 200)));

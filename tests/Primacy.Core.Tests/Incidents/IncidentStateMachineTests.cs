@@ -112,6 +112,37 @@ public sealed class IncidentStateMachineTests
         Assert.Equal(Noon.AddSeconds(60), incident!.LastSeen);
     }
 
+    /// <summary>Each letter is a second: the outage is present, absent or undetermined, or Primacy is down.</summary>
+    [Theory]
+    [InlineData("pppppppppppppppp", 15)]
+    [InlineData("ppppppppppppaaaapppp", 15)]
+    [InlineData("ppppuuuuuupppppppppppp", 15)]
+    [InlineData("pppppppppppp--------------------ppppp", 15)]
+    public void Resolution_counts_only_the_time_in_which_the_outage_was_seen(string polls, int seconds)
+    {
+        Incident? incident = null;
+        var before = '-';
+        foreach (var (second, poll) in $"{polls}aaaaa".Index())
+        {
+            var seen = Seen(
+                poll switch
+                {
+                    'p' => "present",
+                    'a' => "absent",
+                    _ => "undetermined",
+                }
+            );
+            var observed = TimeSpan.FromSeconds(before is '-' ? 0 : 1);
+            if (poll is not '-')
+                incident = IncidentStateMachine
+                    .Step(incident, "orders", seen, observed, Noon.AddSeconds(second), Policy)
+                    .Next;
+            before = poll;
+        }
+
+        Assert.Contains($"Writes failed for at least {seconds} s", Resolution.Describe(incident!, "db1"));
+    }
+
     [Fact]
     public void Key_contains_cluster_code_and_time()
     {

@@ -91,11 +91,13 @@ internal static class NoPrimary
             return DescribeOutage(view, "", []);
         if (AddressFaults.FindServedBySilentPrimary(view) is not null)
             return Detection.None;
+        var address = AddressFaults.FindBesideSilentPrimary(view);
+        Cause[] causes = address is null ? [] : [new(CauseCode.AddressFails)];
         if (IsLostToStandbys(view))
-            return DescribeUnreachable(view, "and no standby streams from there");
+            return DescribeUnreachable(view, "and no standby streams from there", causes);
         // A primary that responds with an error is reported as blocked writes.
-        if (WritesBlocked.FindObstacle(view) is null && AddressFaults.FindBesideSilentPrimary(view) is { } address)
-            return DescribeSilence(view, $"and {address.Name} {address.Sentence}", new Cause(CauseCode.AddressFails));
+        if (WritesBlocked.FindObstacle(view) is null && address is not null)
+            return DescribeSilence(view, $"and {address.Name} {address.Sentence}", causes);
         return view.Members.All(view.IsUnreachable)
             ? new Detection.Undetermined("no member is reachable")
             : Detection.NoneUnlessSilent(view.Unreachable);
