@@ -79,7 +79,15 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
             && !RevertJobs.AwaitsVerification(state, View, facts.Branches);
         if (isViewOutdated || !isSettled || CopyPolicy.IsNeeded([recording.Wal], Losses))
             return null;
-        if (!recording.IsPrecaution || !facts.Policy.RecordsUnreplicatedWal || View.Members.Count == 1)
+        // A split's recording holds the primary's side of a loss, so it waits until no loss is open.
+        if (!recording.IsPrecaution)
+            return
+                recording.State is RecordingState.Spare
+                && state.FindWal(writer) is { IsReplicated: true }
+                && Losses.All(one => one.Outcome is not null)
+                ? RecordingStep.Delete
+                : MarkSpare(recording);
+        if (!facts.Policy.RecordsUnreplicatedWal || View.Members.Count == 1)
             return MarkSpare(recording);
         return state.FindWal(writer) switch
         {

@@ -33,6 +33,24 @@ public sealed class RecordingPolicyTests
     }
 
     [Theory]
+    [InlineData("0/5900", "Delete")]
+    [InlineData("0/5400", "")]
+    public void SpareRecordingOfASplit_ServerHasRemainedThePrimary_GoesOnceAllHaveItsWal(string received, string step)
+    {
+        var cluster = new PolledLedger();
+        cluster.Poll("a primary tl=1 lsn=0/5900", $"b standby of=a lsn={received}", "c standby of=a lsn=0/5900");
+        cluster.Poll("a primary tl=1 lsn=0/5900", "b refused", "c refused");
+        var view = cluster.View;
+        var facts = new SavingFacts(view, cluster.Branches, cluster.Ledger, new(true, true, true, false), default);
+        var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", default) { System = view.System, To = new(0x5800) };
+        var recording = new StoredRecording(wal, RecordingState.Spare, view.Primaries[0].State!.StartedAt);
+
+        var policy = new RecordingPolicy(SavingStateMachine.Step(SavingState.Initial, facts).State, facts);
+
+        Assert.Equal(step, $"{policy.Decide(recording)}");
+    }
+
+    [Theory]
     [InlineData("a primary tl=1 lsn=0/5900", "b refused", true)]
     [InlineData("a refused", "b standby tl=1 lsn=0/5400", false)]
     [InlineData("a refused", "b primary tl=2 lsn=0/5500", false)]
