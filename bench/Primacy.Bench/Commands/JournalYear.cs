@@ -3,7 +3,6 @@ using Microsoft.Data.Sqlite;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Muting;
-using Primacy.Notifications.Muting;
 using Primacy.Storage;
 using Primacy.Topology;
 

@@ -129,7 +129,9 @@ internal sealed class StepGuard(
         if (FindGeneralObjection(step) is { } objection)
             return objection;
         var snapshot = progress.Newest;
-        return snapshot is null || timeouts.IsOutdated(snapshot.View, time) ? NotChecked : FindChange(step, snapshot);
+        return snapshot is null || timeouts.IsOutdated(snapshot.View, time.GetUtcNow())
+            ? NotChecked
+            : FindChange(step, snapshot);
     }
 
     /// <summary>Returns why the run may change nothing more, whatever the state of the servers.</summary>

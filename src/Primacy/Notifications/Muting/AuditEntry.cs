@@ -31,11 +31,6 @@ internal sealed record AuditEntry(DateTimeOffset At, Actor Actor, string Action,
     public long Id { get; init; }
 }
 
-/// <summary>The user who requested an operation.</summary>
-/// <param name="AuthenticatedBy">Authentication method: "token", "basic", "proxy".</param>
-/// <param name="Address">Network address of the client.</param>
-internal sealed record Actor(string Name, string AuthenticatedBy, string Address);
-
 internal abstract record OperationResult<T>
 {
     OperationResult() { }

@@ -49,7 +49,7 @@ internal sealed class RepairContextReader(
         return ReadRuns(cluster) with
         {
             Pods = lookup.FindPodStates(cluster),
-            IsViewOutdated = timeouts.IsOutdated(snapshot.View, time),
+            IsViewOutdated = timeouts.IsOutdated(snapshot.View, now),
             IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
             Incident = incident?.Key,
             VetoedBy = instructions.VetoedIncident == incident?.Key ? instructions.VetoedBy : null,

@@ -15,7 +15,7 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
 {
     const string Remedy = "Grant list and delete on pods in its namespace: the chart does with repair.enabled=true.";
 
-    public const string Slug = "pod";
+    public const string Slug = RepairRunStep.PodFence;
 
     /// <summary>The time in which a kubelet reports the end of a container.</summary>
     static readonly TimeSpan KubeletDelay = TimeSpan.FromSeconds(10);

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Numerics;
-using Primacy.Notifications.Muting;
 
 namespace Primacy.Web.Access;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.AspNetCore.Http.Features;
-using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

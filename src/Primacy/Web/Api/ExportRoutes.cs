@@ -2,7 +2,6 @@ using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
 using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Saving;

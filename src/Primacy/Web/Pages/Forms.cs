@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
 using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Pages;

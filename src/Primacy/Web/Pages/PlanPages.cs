@@ -1,5 +1,4 @@
 using Primacy.Monitoring;
-using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Saving.Exporting;

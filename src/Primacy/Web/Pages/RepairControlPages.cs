@@ -1,4 +1,3 @@
-using Primacy.Notifications.Muting;
 using Primacy.Repair.Automation;
 using Primacy.Web.Access;
 using Primacy.Web.Api;

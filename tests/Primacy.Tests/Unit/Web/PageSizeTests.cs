@@ -2,7 +2,6 @@ using System.Text;
 using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Muting;
-using Primacy.Notifications.Muting;
 using Primacy.Topology;
 using Xunit;
 

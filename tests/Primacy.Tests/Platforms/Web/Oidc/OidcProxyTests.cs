@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Playwright;
-using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 using Xunit;
 using static Microsoft.Playwright.Assertions;

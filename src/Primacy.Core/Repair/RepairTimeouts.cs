@@ -45,6 +45,5 @@ internal sealed record RepairTimeouts
     public TimeSpan Restart { get; init; } = TimeSpan.FromMinutes(6);
 
     /// <summary>Checks whether a view is too old to act on, or from before a change of the clock.</summary>
-    public bool IsOutdated(ClusterView view, TimeProvider time) =>
-        (time.GetUtcNow() - view.At).Duration() > Observation;
+    public bool IsOutdated(ClusterView view, DateTimeOffset now) => (now - view.At).Duration() > Observation;
 }
