@@ -27,7 +27,7 @@ internal sealed partial record ClientClaim(string Sentence, bool IsAboutLogins)
     private static partial Regex EndOfSentence();
 
     [GeneratedRegex(
-        "(?i)new sessions (through .* )?(fail|hang)|clients cannot connect|new clients cannot write|gives it no connection"
+        "(?i)new sessions (through .* )?(fail|hang)|they also fail|clients cannot connect|new clients cannot write|gives it no connection"
     )]
     private static partial Regex LoginsFail();
 

@@ -96,7 +96,11 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
     static DateTimeOffset? FailingSince(ClusterView view) =>
         view.Evidence.Addresses.Where(one => one.HasWorked).Max(one => one.FailingSince);
 
-    /// <summary>Writes that another address explains show nothing about the clients of the failing one.</summary>
+    /// <summary>
+    /// Writes that another address explains show nothing about the clients of the failing one. Its open sessions may
+    /// explain them even if it fails, too. The configured pgpools are one way, which other addresses may lead to.
+    /// </summary>
     static bool HasOtherWay(ClusterView view) =>
-        Array.Exists(AddressStatus.OfAll(view), one => one.State is AddressState.Works);
+        Array.Exists(AddressStatus.OfAll(view), one => one.State is AddressState.Works)
+        || AddressFaults.FindBroken(view).Count(one => !AddressFaults.IsPgpool(view, one)) > 1;
 }

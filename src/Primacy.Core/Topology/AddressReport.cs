@@ -27,6 +27,11 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// <summary>True if the login was admitted, and only its statement has timed out. Not stored.</summary>
     public bool IsQueued { get; init; }
 
+    /// <summary>
+    /// True if a pooler has no server for the login: that is queued, or gets the pooler's own error. Not stored.
+    /// </summary>
+    public bool LacksServer { get; init; }
+
     /// <summary>True if it has ever led to a primary, also before a restart of Primacy.</summary>
     public bool HasWorked { get; init; }
 

@@ -87,11 +87,13 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             var error = deadline.HasExpired ? new TimeoutException() : fault;
             defects?.Log(error);
             isHanging = error is TimeoutException;
+            var isQueued = deadline.HasExpired && session is not null;
             report = report with
             {
                 Error = Describe(error),
                 HasTimedOut = deadline.HasExpired,
-                IsQueued = deadline.HasExpired && session is not null,
+                IsQueued = isQueued,
+                LacksServer = isQueued || error is ServerErrorException { SqlState: SqlStates.ProtocolViolation },
                 IsOwnLoginRejected = LoginErrors.IsAboutOwnLogin(error),
                 IsFailureAnswered =
                     error is ServerErrorException

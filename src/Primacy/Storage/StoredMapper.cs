@@ -229,6 +229,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(AddressReport.IsAlternating))]
     [MapperIgnoreTarget(nameof(AddressReport.HasTimedOut))]
     [MapperIgnoreTarget(nameof(AddressReport.IsQueued))]
+    [MapperIgnoreTarget(nameof(AddressReport.LacksServer))]
     private static partial AddressReport ToAddress(StoredAddressReport stored);
 
     [MapperIgnoreTarget(nameof(ReachedServer.ClientHost))]

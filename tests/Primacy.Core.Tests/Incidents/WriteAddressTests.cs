@@ -340,6 +340,20 @@ public sealed class WriteAddressTests
         Assert.StartsWith("New sessions fail at vip:5432", Page.Summary, StringComparison.Ordinal);
     }
 
+    /// <summary>A postmaster hangs: only the connections that a pooler has already still work.</summary>
+    [Fact]
+    public void TwoAddresses_FailBesideWrites_PageWithinTwelveSeconds_WithoutAClaimAboutThePoolersClients()
+    {
+        _reports = [new("pooler:6432", AddressOrigin.Configured), .. _reports];
+        Pass(10, "a", Writing);
+        _target = index => index == 0 ? Queued : Hanging;
+
+        Pass(12);
+
+        Assert.Equal(Severity.Critical, Page.Severity);
+        Assert.Matches("^New sessions fail at vip:5432.* The pooler at pooler:6432 has no server for", Page.Summary);
+    }
+
     [Theory]
     [InlineData("pooler,batch", false)]
     [InlineData("batch", true)]
@@ -494,6 +508,7 @@ public sealed class WriteAddressTests
                 Error = server is null ? "refuses connections" : null,
                 HasTimedOut = target is Hanging or Queued,
                 IsQueued = target is Queued,
+                LacksServer = target is Queued,
                 IsOwnLoginRejected = target is Rejected,
                 IsFailureAnswered = target is Closed or Rejected,
             }.After(last);

@@ -99,7 +99,15 @@ internal static class AddressFaults
         var (opening, sequel, state) = areWritesSeen
             ? ("New sessions fail at", "They also fail at", "has had writes since, on open sessions or by another way")
             : ("Clients cannot write through", "Neither can they through", "accepts writes");
-        var findings = broken.Select(one => $"{(one == first ? opening : sequel)} {one.Name}: it {one.Sentence}.");
+        // Primacy's role has a pool of its own, and those of the clients may have connections that still work.
+        var pools = Array.FindAll(broken, one => isWritten && one.Report.LacksServer && !IsPgpool(view, one));
+        string[] findings =
+        [
+            .. broken
+                .Except(pools)
+                .Select((one, index) => $"{(index == 0 ? opening : sequel)} {one.Name}: it {one.Sentence}."),
+            .. pools.Select(one => $"The pooler at {one.Name} has no server for Primacy's login: it {one.Sentence}."),
+        ];
         var advice = (IsPgpool(view, first), isWritten) switch
         {
             _ when link is not null => link.Text,
@@ -133,7 +141,7 @@ internal static class AddressFaults
         ];
 
     /// <summary>A configured pgpool may be listed in writeAddresses, too.</summary>
-    static bool IsPgpool(ClusterView view, AddressStatus address) =>
+    public static bool IsPgpool(ClusterView view, AddressStatus address) =>
         address.Report.Origin is AddressOrigin.Pgpool
         || view.Evidence.ManagerReports.Any(one => one.IsRouter && one.Source == address.Report.Address);
 

@@ -92,6 +92,7 @@ sealed class SimulatedEvidenceCollector
                     Error = "does not respond in time",
                     HasTimedOut = true,
                     IsQueued = isQueued,
+                    LacksServer = isQueued,
                 };
             login = login with { At = _clock.Now };
             _scheduler.Within(10, AnswerMillisecondsMax, () => (_address, _evidence) = (login.After(_address), null));
