@@ -189,6 +189,9 @@ internal sealed record AvailableRejoin(string Name, string? Fence, ActionAvailab
     /// <summary>The reason why its result would not last at the moment, as in a partition; null if it would.</summary>
     public string? WaitReason { get; init; }
 
+    /// <summary>True if it only waits for what its fence has set off, so that nothing is left to refuse.</summary>
+    public bool IsPassive { get; init; }
+
     /// <summary>True if its fence also replaces the pods that side with the loser.</summary>
     public bool ReplacesPods { get; init; }
 

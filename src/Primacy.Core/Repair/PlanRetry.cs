@@ -22,6 +22,15 @@ internal static class PlanRetry
         return context.LastRun?.GaveUpAt + (FirstPause * Math.Pow(PauseFactor, attempts - 1));
     }
 
+    /// <summary>Checks for an operator's replacement of pods that has failed, and has attempts left.</summary>
+    public static bool MayRepeatApproval(PlanRun ended) =>
+        ended
+            is {
+                Record: { IsAutomatic: false, State: RepairRunState.Stopped or RepairRunState.NotVerified },
+                Plan.Case.Pods: not null,
+                Approval.Attempt: < AttemptsMax
+            };
+
     /// <summary>
     /// Checks whether a person's approval also covers a later plan. It does if the loser's pod has only been restarted
     /// behind its fence, as in a partition: the choice, the steps and the rows at stake are the same.

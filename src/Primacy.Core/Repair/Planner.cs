@@ -240,6 +240,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
             )
             {
                 Availability = possible,
+                IsPassive = rejoin.IsPassive,
             };
         }
         var routers = repairCase.Pods is null
@@ -279,6 +280,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         )
         {
             Availability = availability,
+            FenceEffect = fence.Effect,
             IsDone = fence.Effect is FenceEffect.BlocksWrites && !repairCase.LoserSide.AcceptsWrites,
         };
     }

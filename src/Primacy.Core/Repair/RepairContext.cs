@@ -29,6 +29,9 @@ internal sealed record RepairContext(RepairMode Mode, RepairOptions Options)
     /// <summary>The user who vetoed the repair of this incident; null if none did.</summary>
     public string? VetoedBy { get; init; }
 
+    /// <summary>The last veto, also of an incident that has ended; null if there is none.</summary>
+    public RepairVeto? LastVeto { get; init; }
+
     /// <summary>The plan for this incident that a person has approved; null if there is none.</summary>
     public ApprovedRepair? Approved { get; init; }
 
@@ -49,6 +52,10 @@ internal sealed record RepairContext(RepairMode Mode, RepairOptions Options)
     /// <summary>The findings of <see cref="RepairStateMachine"/> in earlier polls of this incident.</summary>
     public SplitMemory Memory { get; init; } = new();
 }
+
+/// <summary>An operator's veto of the repair of an incident.</summary>
+/// <param name="Number">The number of vetoes since Primacy has started, including this one.</param>
+internal sealed record RepairVeto(string Incident, string By, int Number);
 
 /// <summary>The facts about a split that no single poll shows.</summary>
 internal sealed record SplitMemory
@@ -87,12 +94,26 @@ internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, b
 
     /// <summary>The starts of the last repairs of other splits, since automation was re-armed.</summary>
     public EquatableArray<DateTimeOffset> EarlierRepairs { get; init; }
+
+    /// <param name="earlier">The automatic runs before it since automation was re-armed, the newest first.</param>
+    public static AutomaticRun Of(RepairRun run, IEnumerable<RepairRun> earlier) =>
+        new(run.Incident, run.StartedAt, run.HasFailedStep)
+        {
+            GaveUpAt = run.State is RepairRunState.Verified ? null : run.EndedAt,
+            EarlierRepairs = [.. earlier.ExceptBy([run.Incident], one => one.Incident).Select(one => one.StartedAt)],
+        };
 }
 
 /// <summary>The person who has approved a plan, and the server that it stops.</summary>
 /// <param name="At">The time of the approval; null if it is unknown.</param>
 internal sealed record ApprovedRepair(string By, InstanceId Loser, DateTimeOffset? At = null)
 {
+    /// <summary>Returns null unless the newest run is an operator's, and is about the incident.</summary>
+    public static ApprovedRepair? Of(RepairRun? run, string? incident) =>
+        run is { IsAutomatic: false } && run.Incident == incident
+            ? new(run.Actor.Name, new(run.Loser), run.StartedAt)
+            : null;
+
     /// <summary>Checks for a later promotion or return, whose split the approval has not decided.</summary>
     public bool IsBeforeAnotherPrimary(ClusterView view) =>
         view.Primaries.Any(one => one.LastKnown is { RoleChanged: true } known && known.RoleSince > At)
@@ -104,4 +125,9 @@ internal sealed record ApprovedRepair(string By, InstanceId Loser, DateTimeOffse
 
 /// <summary>A plan that is being carried out.</summary>
 /// <param name="IsVerifying">True if it only waits for its result, and changes no server any more.</param>
-internal sealed record RunningPlan(InstanceId Loser, bool IsAutomatic, bool IsVerifying);
+internal sealed record RunningPlan(InstanceId Loser, bool IsAutomatic, bool IsVerifying)
+{
+    /// <summary>Returns null unless the run is in progress.</summary>
+    public static RunningPlan? Of(RepairRun? run) =>
+        run is { State: RepairRunState.Running } ? new(new(run.Loser), run.IsAutomatic, run.IsVerifying) : null;
+}

@@ -21,6 +21,9 @@ internal sealed record RepairEffect(
     /// <summary>The plan that it starts; null if the worker acts directly.</summary>
     public RepairPlan? Plan { get; init; }
 
+    /// <summary>The operator's approval that also covers that plan; null if automation starts it.</summary>
+    public PlanApproval? Repeats { get; init; }
+
     /// <summary>The client transactions that an export has to contain; null if they are not counted.</summary>
     public long? Commits { get; init; }
 
@@ -173,6 +176,9 @@ internal sealed record RepairLogEntry(
 
     /// <summary>The key of the alert whose receivers are notified; null for the most severe incident.</summary>
     public string? Alert { get; init; }
+
+    /// <summary>The person who has approved the plan that it is about; null for automation.</summary>
+    public Actor? Actor { get; init; }
 
     /// <summary>The standing order that ends with this entry; null if none does.</summary>
     public StandingOrder? EndedOrder { get; init; }

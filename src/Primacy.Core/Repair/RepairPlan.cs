@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using Primacy.Analysis;
 
 namespace Primacy.Repair;
@@ -5,6 +7,9 @@ namespace Primacy.Repair;
 /// <summary>The steps that end a split. A plan is data; creating it has no side effects.</summary>
 internal sealed record RepairPlan
 {
+    /// <summary>The prefix of SHA-256: short enough to compare by eye, long enough to avoid collisions.</summary>
+    const int HashBytes = 8;
+
     public required RepairCase Case { get; init; }
 
     /// <summary>Manual work before the steps, as sentences; null if there is none.</summary>
@@ -41,6 +46,10 @@ internal sealed record RepairPlan
     /// </summary>
     public required EquatableArray<string> Basis { get; init; }
 
+    /// <summary>Computes the hash by which it is approved, which changes with its <see cref="Basis"/>.</summary>
+    public string ComputeHash() =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', Basis))), 0, HashBytes);
+
     /// <summary>Restates the manual work for a loser whose rows are saved.</summary>
     public RepairPlan AfterSaving()
     {
@@ -65,6 +74,17 @@ internal sealed record PlanStep(PlanStepKind Kind, string? Method, string Precon
 
     /// <summary>True if its effect holds already. It stays in the plan, because a run verifies that effect.</summary>
     public bool IsDone { get; init; }
+
+    /// <summary>The effect of a fence; null for other steps.</summary>
+    public FenceEffect? FenceEffect { get; init; }
+
+    /// <inheritdoc cref="AvailableRejoin.IsPassive"/>
+    public bool IsPassive { get; init; }
+
+    /// <summary>True if it changes a server, or is the precondition of such a change.</summary>
+    public bool IsGuarded =>
+        Kind is PlanStepKind.KeepBranch or PlanStepKind.Fence or PlanStepKind.MoveRouter
+        || (Kind is PlanStepKind.Rejoin && !IsPassive);
 
     /// <summary>The name in JSON: "keep-branch".</summary>
     public string Slug =>

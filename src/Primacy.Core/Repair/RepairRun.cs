@@ -96,6 +96,9 @@ internal sealed record RepairRun
     public IEnumerable<RepairRunStep> Fences =>
         Steps.Where(step => step is { Slug: "fence", State: RepairStepState.Done });
 
+    /// <summary>The names of those fences.</summary>
+    public EquatableArray<string> FenceMethods => [.. Fences.Select(step => step.Method).OfType<string>()];
+
     /// <summary>Checks whether a verdict only suspects the fenced server that this run is restarting.</summary>
     public bool Explains(Verdict verdict) =>
         State is RepairRunState.Running
@@ -128,6 +131,13 @@ internal sealed record RepairRun
             ? "Interrupted while it waited for the result; all steps before were carried out. Check the current state."
             : $"Interrupted {where}. It is not resumed: check the current state and request a new plan.";
         return AsEnded(RepairRunState.Interrupted, now, outcome + RemainingEffects);
+    }
+
+    /// <summary>Returns the run as ended by a step, with what that leaves in effect.</summary>
+    public RepairRun AsFinished(RepairRunState state, DateTimeOffset now, string summary, PlanRecording? recording)
+    {
+        var effects = state is RepairRunState.Verified ? "" : RemainingEffects;
+        return AsEnded(state, now, $"{summary}{effects}{recording?.Describe()}") with { WasFenced = false };
     }
 
     public RepairRun AsEnded(RepairRunState state, DateTimeOffset now, string outcome) =>

@@ -17,6 +17,9 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
     /// <summary>The effects that have begun, and whose results are missing.</summary>
     public EquatableArray<RepairEffect> Pending { get; init; }
 
+    /// <summary>The approved plan; null if there is none.</summary>
+    public PlanRun? Run { get; init; }
+
     public RouterReplacement Routers { get; init; } = new();
 
     /// <summary>Checks for a standby that is to be attached in pgpool, or was in the last step.</summary>
@@ -214,6 +217,8 @@ internal sealed record RepairInputs(
     /// <summary>The effects that have ended since the last step.</summary>
     public EquatableArray<EffectResult> Results { get; init; }
 
+    public PlanInputs Plan { get; init; } = PlanInputs.None;
+
     /// <summary>True if a receiver has accepted the last announcement.</summary>
     public bool IsAnnouncementDelivered { get; init; }
 
@@ -226,4 +231,11 @@ internal sealed record RepairStep(
     RepairState State,
     EquatableArray<RepairLogEntry> Entries,
     EquatableArray<RepairEffect> Effects
-);
+)
+{
+    /// <summary>The new states of runs. A run whose state cannot be written ends, without its effect.</summary>
+    public EquatableArray<RunEntry> Records { get; init; }
+
+    /// <summary>The effect that the run begins; null if it begins none.</summary>
+    public PlanEffect? PlanEffect { get; init; }
+}

@@ -6,7 +6,8 @@ namespace Primacy.Repair;
 
 /// <summary>
 /// Derives the next state of repairs and the effects to carry out from a poll, the instructions of operators and the
-/// results of earlier effects. It is pure, and the only origin of actions that no person has just asked for.
+/// results of earlier effects. It is pure, carries out approved plans, and is the only origin of actions that no person
+/// has just asked for.
 /// </summary>
 internal sealed partial class RepairStateMachine
 {
@@ -34,7 +35,7 @@ internal sealed partial class RepairStateMachine
     {
         (_inputs, _now, _split) = (inputs, now, inputs.IsRearmed ? null : state.Split);
         (_servers, _pending) = ([.. state.Servers.Select(one => one.During(Context.Incident))], [.. state.Pending]);
-        _routers = state.Routers;
+        (_routers, _run) = (state.Routers, state.Run);
     }
 
     ClusterView View => _inputs.View;
@@ -65,6 +66,7 @@ internal sealed partial class RepairStateMachine
         foreach (var result in _inputs.Results)
             Apply(result);
         _servers.RemoveAll(IsReplaced);
+        FollowRun();
         if (Context.Order is { } order)
             FollowOrder(order);
         FollowSplit();
@@ -89,10 +91,19 @@ internal sealed partial class RepairStateMachine
         AttachStandbys();
         ReplaceRouters();
         return new(
-            new(_split, [.. _servers]) { Pending = [.. _pending], Routers = _routers },
+            new(_split, [.. _servers])
+            {
+                Pending = [.. _pending],
+                Routers = _routers,
+                Run = _run,
+            },
             [.. _entries],
             [.. _effects]
-        );
+        )
+        {
+            Records = [.. _records],
+            PlanEffect = _planEffect,
+        };
     }
 
     void NotifyMissingGaps()
@@ -330,7 +341,7 @@ internal sealed partial class RepairStateMachine
     {
         var last = Find(effect.Server).Last(effect.Action);
         var isBusy = effect.IsChangeOfFence
-            ? FindChange(effect.Server.Instance) is not null
+            ? FindChange(effect.Server.Instance) is not null || _run?.Claims(effect.Server.Instance) is true
             : _pending.Exists(one => (one.Action, one.Server) == (effect.Action, effect.Server));
         if (
             isBusy
@@ -371,7 +382,7 @@ internal sealed partial class RepairStateMachine
         _pending.Remove(effect);
         if (effect.Plan is not null)
         {
-            if (_split is not null)
+            if (_split is not null && effect.Repeats is null)
                 _split =
                     result.Status is EffectStatus.Done
                         ? _split with

@@ -73,7 +73,6 @@ internal static class LossServices
         services.AddLoop<SavingWorker>((worker, stop) => worker.RunAsync(stop));
         services.AddSingleton<UndoLogExpiry>();
         services.AddLoop<UndoLogExpiry>((expiry, stop) => expiry.RunAsync(stop));
-        // A plan ends before the exports that it waits for.
         services.EndWithHost<ServerExports>();
         services.EndWithHost<DivergenceMonitor>();
         services.EndWithHost<RepairCoordinator>();

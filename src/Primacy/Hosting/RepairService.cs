@@ -15,10 +15,6 @@ internal sealed partial class RepairService(
     ILogger<RepairService> logger
 )
 {
-    static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
-
-    static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(50);
-
     public async Task RunAsync(CancellationToken stoppingToken)
     {
         var refresh = Task.CompletedTask;
@@ -28,15 +24,10 @@ internal sealed partial class RepairService(
                 LogFailed(fault);
             if (refresh.IsCompleted)
                 refresh = readiness.RefreshAsync(stoppingToken);
-            var primary = feed.NextPrimary();
-            var isBusy = workers.Step(stoppingToken);
+            await workers.StepAsync(stoppingToken);
             reserved.ReleaseAllBut(IsPossiblyClosed, time);
-            // A new primary ends the wait, since every moment before a fence loses commits.
-            await primary
-                .WaitAsync(isBusy ? BusyInterval : IdleInterval, time, stoppingToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        await Task.WhenAll(refresh, workers.Idle).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(refresh, workers.EndAsync()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     bool IsPossiblyClosed((string Host, int Port) address) =>

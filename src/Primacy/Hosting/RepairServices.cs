@@ -42,6 +42,7 @@ internal static class RepairServices
             repairEvent => Send(provider, repairEvent),
             provider.GetRequiredService<TimeProvider>()
         ));
+        services.AddSingleton<ApprovedPlans>();
         services.AddSingleton<RepairCoordinator>();
         services.AddSingleton<RepairLog>();
         services.AddSingleton<RepairContextReader>();
@@ -49,6 +50,10 @@ internal static class RepairServices
             CreateDeliveryCheck(provider.GetRequiredService<DeliveryHistory>(), provider.GetRequiredService<Outbox>())
         );
         services.AddSingleton<EffectExecutor>();
+        services.AddSingleton<Func<PlanActions>>(provider =>
+            () => ActivatorUtilities.CreateInstance<PlanActions>(provider)
+        );
+        services.AddTransient<PlanWorker>();
         services.AddSingleton<Func<RepairWorker>>(provider =>
             () => ActivatorUtilities.CreateInstance<RepairWorker>(provider)
         );

@@ -205,6 +205,7 @@ internal sealed class AvailableActionsProvider(
                         : null,
                 IsLosslessOnly = way.IsLosslessOnly(loser.Cluster),
                 IsManagersOwn = way.IsManagersOwn,
+                IsPassive = way.IsPassive,
                 ReplacesPods = way.ReplacesPods,
             };
         }

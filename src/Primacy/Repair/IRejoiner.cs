@@ -11,9 +11,7 @@ internal interface IRejoiner
     /// <summary>The name of the fence that it continues; null if it works after any.</summary>
     string? Fence => null;
 
-    /// <summary>
-    /// True if it only waits for what its fence has set off, so that there is nothing left to refuse.
-    /// </summary>
+    /// <inheritdoc cref="AvailableRejoin.IsPassive"/>
     bool IsPassive => false;
 
     /// <inheritdoc cref="AvailableRejoin.IsManagersOwn"/>

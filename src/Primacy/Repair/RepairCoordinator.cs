@@ -1,17 +1,18 @@
-using System.Collections.Concurrent;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
 /// <summary>
-/// Proposes plans for split clusters, and carries them out once an operator has approved them by hash. A cluster has
-/// one run at a time; after a restart, only its wait for the result is resumed.
+/// Proposes plans for split clusters, and starts their runs once they are approved, by an operator with their hash. A
+/// cluster has one run at a time; after a restart, only its wait for the result is resumed.
 /// </summary>
 internal sealed class RepairCoordinator(
     SnapshotFeed feed,
     AvailableActionsProvider actions,
+    ApprovedPlans approved,
     RepairPolicy policy,
     RepairLog log,
     RepairTimeouts timeouts,
@@ -19,16 +20,11 @@ internal sealed class RepairCoordinator(
 ) : IAsyncDisposable
 {
     readonly CancellationTokenSource _stop = new();
-    readonly ConcurrentDictionary<string, ActiveRun> _running = new();
     readonly RecentPlans _recentPlans = new();
     readonly Lock _gate = new();
     Task _resuming = Task.CompletedTask;
 
     public RepairPolicy Policy => policy;
-
-    /// <summary>The runs of all clusters that are in progress.</summary>
-    public IEnumerable<RepairRun> Running =>
-        _running.Values.Select(one => one.Executor.Run).Where(run => run.State is RepairRunState.Running);
 
     /// <summary>Resumes the runs that only waited when the process ended, and interrupts the others.</summary>
     public void RestoreRuns()
@@ -40,7 +36,7 @@ internal sealed class RepairCoordinator(
             if (run.IsVerifying)
                 resuming.Add(ResumeAsync(run));
             else
-                log.CloseInterrupted(run);
+                CloseInterrupted(run);
         }
         _resuming = Task.WhenAll(resuming);
     }
@@ -83,7 +79,7 @@ internal sealed class RepairCoordinator(
                 $"The plan has changed, its hash is now {hash}: review it and approve it again.",
                 .. _recentPlans.DescribeChanges(approval.Hash, plan),
             ]);
-        return Start(plan, approval with { Veto = WatchForVeto(plan.Case) });
+        return Start(plan, approval with { EarlierVetoes = log.InstructionsFor(approval.Cluster).Vetoes });
     }
 
     /// <summary>Starts a plan that was just created, unless it may not be carried out.</summary>
@@ -105,20 +101,7 @@ internal sealed class RepairCoordinator(
             return;
         await _stop.CancelAsync();
         await _resuming;
-        await Task.WhenAll(_running.Values.Select(run => run.Task));
         _stop.Dispose();
-    }
-
-    /// <summary>An approval overrules an earlier veto, but not a later one.</summary>
-    ObjectionCheck WatchForVeto(RepairCase approved)
-    {
-        var earlier = log.InstructionsFor(approved.Loser.Cluster).Vetoes;
-        return () =>
-            log.InstructionsFor(approved.Loser.Cluster) is var known
-            && known.Vetoes > earlier
-            && known.VetoedIncident == approved.Incident
-                ? $"{known.VetoedBy} vetoed it."
-                : null;
     }
 
     static OperationResult<RepairRun>.NotFound NotFound(PlanApproval approval) =>
@@ -196,59 +179,33 @@ internal sealed class RepairCoordinator(
 
     RepairRun StartRun(RepairPlan plan, PlanApproval approval)
     {
-        var run = new RepairRun
-        {
-            Id = Guid.NewGuid().ToString("N")[..12],
-            Cluster = approval.Cluster,
-            Incident = plan.Case.Incident,
-            Hash = approval.Hash,
-            Keep = plan.Case.Keep.Instance.Name,
-            Loser = plan.Case.Loser.Instance.Name,
-            Actor = approval.Actor,
-            Reason = approval.Reason.Trim(),
-            StartedAt = time.GetUtcNow(),
-            Steps = [.. plan.Steps.Select(RepairRunStep.FromPlan)],
-            IsRetry =
-                plan.NeedsRows
-                && GetLatestRun(approval.Cluster) is { IsRetriedOnFailure: true } last
-                && last.Incident == plan.Case.Incident,
-            IsRetriedOnFailure = plan.NeedsRows,
-            WasFenced = plan.Case.LoserSide.IsFenced,
-            RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
-            LeavesMerge = !plan.Rejoins && plan.LeavesMerge,
-        };
+        var id = Guid.NewGuid().ToString("N")[..12];
+        var started = PlanRun.Start(id, plan, approval, GetLatestRun(approval.Cluster), time.GetUtcNow());
+        var run = started.Record;
         var repeated = approval.Attempt > 1 ? $" (attempt {approval.Attempt} under the same approval)" : "";
         log.Write(run, "repair.approve", $"plan {run.Hash}{repeated}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");
-        Launch(run, plan, approval);
+        approved.Add(started);
         return run;
     }
 
-    /// <summary>Waits for the first check of the cluster, which may have to be discovered first.</summary>
     async Task ResumeAsync(RepairRun run)
     {
         try
         {
-            var snapshot = await feed.WaitForAsync(
-                run.Cluster,
-                one => one.IsComplete ? one : null,
-                timeouts.Restart,
-                time,
-                _stop.Token
-            );
+            var view = await WaitForViewAsync(run.Cluster);
             lock (_gate)
             {
                 if (
                     GetLatestRun(run.Cluster)?.Id != run.Id
-                    || snapshot is null
-                    || ResumedPlan.Of(run, snapshot.View) is not { } plan
+                    || view is null
+                    || PlanRun.Resume(run, view, time.GetUtcNow()) is not { } resumed
                 )
                 {
-                    log.CloseInterrupted(run);
+                    CloseInterrupted(run);
                     return;
                 }
-                run = run with { RemainingWork = plan.RemainingWork };
-                log.Remember(run);
-                Launch(run, plan, new(run.Cluster, run.Hash, run.Keep, run.Reason, run.Actor));
+                log.Remember(resumed.Record);
+                approved.Add(resumed);
             }
         }
         catch (OperationCanceledException) when (_stop.IsCancellationRequested) { }
@@ -258,63 +215,26 @@ internal sealed class RepairCoordinator(
         }
     }
 
-    void Launch(RepairRun run, RepairPlan plan, PlanApproval approval)
+    /// <summary>
+    /// Waits for the first check of a cluster, which may have to be discovered first; null if there is none in time.
+    /// </summary>
+    async Task<ClusterView?> WaitForViewAsync(string cluster)
     {
-        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        foreach (var other in _running.Values.Where(other => other.Executor.Run.Cluster == run.Cluster))
-            other.Replaced.Cancel();
-        var replaced = new CancellationTokenSource();
-        var approved = new ApprovedRun(plan, run, approval.Veto, replaced.Token);
-        var executor = new PlanExecutor(approved, feed, actions.Tools, policy, log, timeouts, time);
-        _running[run.Id] = new(executor, replaced, RunAsync(executor, plan, approval, started.Task));
-        started.SetResult();
-    }
-
-    async Task RunAsync(PlanExecutor executor, RepairPlan plan, PlanApproval approval, Task started)
-    {
-        await started;
+        using var limit = new Deadline(timeouts.Restart, time, _stop.Token);
         try
         {
-            await executor.RunAsync(_stop.Token);
-            if (executor.Run is { IsAutomatic: false, State: RepairRunState.Stopped or RepairRunState.NotVerified })
-                await RepeatAsync(executor.Run, plan, approval);
+            await foreach (var all in feed.ReadAllAsync(limit.Token))
+            {
+                if (all.GetValueOrDefault(cluster) is { IsComplete: true } snapshot)
+                    return snapshot.View;
+            }
         }
-        catch (OperationCanceledException) when (_stop.IsCancellationRequested) { }
-        // Nothing awaits a run, so an unexpected error would be lost otherwise.
-        catch (Exception error)
-        {
-            log.LogFailed(error, executor.Run.Cluster, executor.Run.Id);
-        }
-        finally
-        {
-            // No other run could start otherwise.
-            var last = executor.Run;
-            log.Remember(last.State is RepairRunState.Running ? last.AsInterrupted(time.GetUtcNow()) : last);
-            _running.TryRemove(last.Id, out _);
-        }
+        catch (OperationCanceledException) when (!_stop.IsCancellationRequested) { }
+        return null;
     }
 
-    /// <summary>After a failed replacement of pods, starts the next plan that its approval covers.</summary>
-    async Task RepeatAsync(RepairRun failed, RepairPlan plan, PlanApproval approval)
-    {
-        if (plan.Case.Pods is null || approval.Attempt >= PlanRetry.AttemptsMax)
-            return;
-        log.Remember(failed);
-        for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < timeouts.Restart; )
-        {
-            await Task.Delay(timeouts.Retry, time, _stop.Token);
-            var isOverruled = GetLatestRun(failed.Cluster)?.Id != failed.Id || approval.Veto() is not null;
-            if (isOverruled || feed.Newest.GetValueOrDefault(failed.Cluster) is not { } snapshot)
-                return;
-            if (
-                FindCase(snapshot, approval.Keep) is RepairCaseResult.Open { Case: var current }
-                && actions.GetCached(current) is { } available
-                && Planner.Plan(current, available) is PlanResult.Ready { Plan: var next }
-                && PlanRetry.IsCoveredBy(plan, next)
-            )
-                Start(next, approval with { Hash = RepairStatus.HashOf(next), Attempt = approval.Attempt + 1 });
-        }
-    }
+    /// <summary>Ends a run that was in progress when the process ended.</summary>
+    void CloseInterrupted(RepairRun run) => log.End(run.AsInterrupted(time.GetUtcNow()), "repair.interrupted");
 
     RepairStatus CreateStatus(ClusterSnapshot snapshot, PlanResult proposal)
     {
@@ -328,27 +248,4 @@ internal sealed class RepairCoordinator(
             _recentPlans.Add(hash, plan);
         return status;
     }
-
-    sealed record ActiveRun(PlanExecutor Executor, CancellationTokenSource Replaced, Task Task);
-}
-
-/// <summary>An operator's approval of a plan.</summary>
-/// <param name="Hash">The hash of the plan that the operator has reviewed.</param>
-/// <param name="Keep">The primary to keep, if the operator has chosen it; null if the evidence decides.</param>
-/// <param name="Reason">The reason, for the audit log.</param>
-internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, string Reason, Actor Actor)
-{
-    public const int ReasonMax = 1000;
-
-    /// <summary>The number of the run under this approval: see <see cref="PlanRetry.IsCoveredBy"/>.</summary>
-    public int Attempt { get; init; } = 1;
-
-    /// <inheritdoc cref="ApprovedRun.Veto"/>
-    public ObjectionCheck Veto { get; init; } = () => null;
-
-    /// <summary>Returns why a text is not accepted as the reason for an action; null if it is.</summary>
-    public static string? CheckReason(string reason) =>
-        string.IsNullOrWhiteSpace(reason) ? "A reason is required for the audit log."
-        : reason.Length > ReasonMax ? $"The reason is longer than {ReasonMax} characters."
-        : null;
 }

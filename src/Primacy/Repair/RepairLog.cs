@@ -63,6 +63,10 @@ internal sealed partial class RepairLog(
         }
     }
 
+    /// <summary>The runs of all clusters that are in progress.</summary>
+    public IEnumerable<RepairRun> Running =>
+        _latestRuns.Values.OfType<RepairRun>().Where(run => run.State is RepairRunState.Running);
+
     /// <inheritdoc cref="IRepairStore.Reserve"/>
     public ReserveState Reserve => store.Reserve;
 
@@ -87,7 +91,7 @@ internal sealed partial class RepairLog(
             store.Save(
                 new AuditEntry(
                     time.GetUtcNow(),
-                    actor ?? RepairRun.Automation,
+                    actor ?? entry.Actor ?? RepairRun.Automation,
                     entry.Action,
                     incident ?? cluster,
                     entry.Text
@@ -185,17 +189,15 @@ internal sealed partial class RepairLog(
     /// <inheritdoc cref="IRepairStore.GetUnfinished"/>
     public IReadOnlyList<RepairRun> GetUnfinishedRuns() => store.GetUnfinished();
 
-    /// <summary>Ends a run that was in progress when the process ended.</summary>
-    public void CloseInterrupted(RepairRun run)
+    /// <summary>Saves the end of a run. If the disk is full, the next start finds it as interrupted.</summary>
+    public void End(RepairRun ended, string action)
     {
-        var ended = run.AsInterrupted(time.GetUtcNow());
         try
         {
-            Write(ended, "repair.interrupted", ended.Outcome!);
+            Write(ended, action, ended.Outcome!);
         }
         catch (JournalException)
         {
-            // The disk is full. The next start saves it.
             Remember(ended);
         }
     }

@@ -4,7 +4,7 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>Admits one change to a server at a time, whether it comes from its worker, a plan or an operator.</summary>
+/// <summary>Admits one change to a server at a time, whether it comes from its worker or from an operator.</summary>
 internal sealed class ServerTurns
 {
     readonly ConcurrentDictionary<(string Cluster, InstanceId Member), Limiter> _servers = new();

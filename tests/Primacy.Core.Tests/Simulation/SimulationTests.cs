@@ -33,6 +33,9 @@ public sealed class SimulationTests
     public void Repairs_outlast_their_partitions() => Run("partition", Seed, Count / 8);
 
     [Fact]
+    public void Plans_outlast_a_crash_at_each_step() => Run("plan", Seed, Protection.PlanEpisode.Seeds);
+
+    [Fact]
     public void Wrong_primaries_are_stopped_at_any_rate_of_commits() => Run("traffic", Seed, Count / 25);
 
     [Fact]

@@ -48,7 +48,10 @@ internal sealed partial class EffectExecutor(
     {
         var (server, view) = (effect.Server, snapshot.View);
         if (effect.Plan is { } plan)
-            return new(effect, Start(plan, objection) ? EffectStatus.Done : EffectStatus.Failed);
+        {
+            var isStarted = repairs.Start(plan, PlanApproval.Of(effect, plan)) is OperationResult<RepairRun>.Succeeded;
+            return new(effect, isStarted ? EffectStatus.Done : EffectStatus.Failed);
+        }
         return (effect.Action, effect.Keep, tools.Sequences) switch
         {
             (RepairAction.UrgentFence or RepairAction.Fence, { } keep, _) => ResultOf(
@@ -103,16 +106,6 @@ internal sealed partial class EffectExecutor(
             var (result, progress) = await mover.LeaveGapAsync(server, fork, effect.Gap ?? new(), objection, stop);
             return ResultOf(effect, result) with { Gap = progress };
         }
-    }
-
-    bool Start(RepairPlan plan, ObjectionCheck objection)
-    {
-        var (cluster, hash) = (plan.Case.Loser.Cluster, RepairStatus.HashOf(plan));
-        var approval = new PlanApproval(cluster, hash, null, plan.Case.Decision, RepairRun.Automation)
-        {
-            Veto = objection,
-        };
-        return repairs.Start(plan, approval) is OperationResult<RepairRun>.Succeeded;
     }
 
     async Task<FenceResult> FenceAsync(

@@ -9,7 +9,7 @@ namespace Primacy.Repair.Automation;
 internal sealed class RepairContextReader(
     SnapshotFeed feed,
     ServerLookup lookup,
-    RepairCoordinator repairs,
+    RepairPolicy policy,
     RepairLog log,
     ActiveMutes mutes,
     RepairTimeouts timeouts,
@@ -20,12 +20,10 @@ internal sealed class RepairContextReader(
 
     /// <summary>Reads the configuration and the runs of a cluster, which is enough for its status.</summary>
     public RepairContext ReadRuns(string cluster) =>
-        repairs.Policy.ReadContext(cluster) with
+        policy.ReadContext(cluster) with
         {
             LastRun = FindLastRun(cluster),
-            Running = log.GetLatestRun(cluster) is { State: RepairRunState.Running } run
-                ? new(new(run.Loser), run.IsAutomatic, run.IsVerifying)
-                : null,
+            Running = RunningPlan.Of(log.GetLatestRun(cluster)),
         };
 
     public RepairContext Read(ClusterSnapshot snapshot) => Read(snapshot, snapshot.FindSplit());
@@ -53,10 +51,10 @@ internal sealed class RepairContextReader(
             IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
             Incident = incident?.Key,
             VetoedBy = instructions.VetoedIncident == incident?.Key ? instructions.VetoedBy : null,
-            Approved =
-                log.GetLatestRun(cluster) is { IsAutomatic: false } run && run.Incident == incident?.Key
-                    ? new(run.Actor.Name, new(run.Loser), run.StartedAt)
-                    : null,
+            LastVeto = instructions is { VetoedIncident: { } vetoed, VetoedBy: { } by }
+                ? new(vetoed, by, instructions.Vetoes)
+                : null,
+            Approved = ApprovedRepair.Of(log.GetLatestRun(cluster), incident?.Key),
             IsMuted = incident is not null && mutes.FindMute(incident, now) is not null,
             Order = instructions.Order,
             OtherCluster = FindBusyClusters(now).FirstOrDefault(name => name != cluster),
@@ -68,8 +66,7 @@ internal sealed class RepairContextReader(
             .Newest.Values.Where(one => one.FindSplit() is { } split && !IsContained(one, split, now))
             .Select(one => one.Cluster)
             .Concat(
-                repairs
-                    .Running.Where(run => !run.IsVerifying || now - run.StartedAt < RecentTime)
+                log.Running.Where(run => !run.IsVerifying || now - run.StartedAt < RecentTime)
                     .Select(run => run.Cluster)
             );
 
@@ -88,11 +85,6 @@ internal sealed class RepairContextReader(
         var rearmedAfter = log.InstructionsFor(cluster).RearmedAfter;
         if (run is null || run.Id == rearmedAfter)
             return null;
-        var earlier = log.GetAutomaticRunsBefore(run).TakeWhile(one => one.Id != rearmedAfter);
-        return new(run.Incident, run.StartedAt, run.HasFailedStep)
-        {
-            GaveUpAt = run.State is RepairRunState.Verified ? null : run.EndedAt,
-            EarlierRepairs = [.. earlier.ExceptBy([run.Incident], one => one.Incident).Select(one => one.StartedAt)],
-        };
+        return AutomaticRun.Of(run, log.GetAutomaticRunsBefore(run).TakeWhile(one => one.Id != rearmedAfter));
     }
 }

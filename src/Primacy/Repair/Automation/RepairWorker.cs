@@ -10,6 +10,7 @@ internal sealed class RepairWorker(
     RepairContextReader contexts,
     AvailableActionsProvider actions,
     EffectExecutor executor,
+    PlanWorker plans,
     RepairLog log,
     DeliveryCheck isDelivered,
     TimeProvider time
@@ -24,8 +25,11 @@ internal sealed class RepairWorker(
     /// <summary>The decision of automation in the last step, also if that could not be written down.</summary>
     public AutomationDecision? Decision { get; private set; }
 
+    /// <summary>The poll of the last step; null before the first one.</summary>
+    public ClusterSnapshot? Snapshot { get; private set; }
+
     /// <summary>Completes when no effect is in progress.</summary>
-    public Task Idle => Task.WhenAll(_effects);
+    public Task Idle => Task.WhenAll(_effects.Append(plans.Closing));
 
     /// <summary>Starts over with the current incident, after an operator has re-armed automation.</summary>
     public void Rearm()
@@ -35,21 +39,41 @@ internal sealed class RepairWorker(
     }
 
     /// <summary>Takes one step without waiting for its effects.</summary>
+    /// <param name="isRemoved">See <see cref="PlanInputs.IsRemoved"/>.</param>
     /// <exception cref="JournalException">It cannot be written down, so the next call repeats it.</exception>
-    public void Step(ClusterSnapshot snapshot, CancellationToken stop)
+    public void Step(ClusterSnapshot snapshot, bool isRemoved, CancellationToken stop)
     {
         lock (_gate)
         {
-            Decision = null;
+            (Decision, Snapshot) = (null, snapshot);
+            var plan = plans.Read(snapshot.Cluster) with { IsRemoved = isRemoved };
             var ended = _effects.FindAll(effect => effect.IsCompleted);
-            var step = RepairStateMachine.Step(State, ReadInputs(snapshot, ended), time.GetUtcNow());
+            var step = RepairStateMachine.Step(
+                State,
+                ReadInputs(snapshot, ended) with
+                {
+                    Plan = plan,
+                },
+                time.GetUtcNow()
+            );
             Decision = step.State.Split?.Countdown.Decision;
             foreach (var entry in step.Entries)
                 log.Write(snapshot, entry, entry.EndedOrder is { } order ? known => known.Without(order) : null);
-            (State, _isRearmed) = (step.State, false);
+            (State, _isRearmed) = (step.State with { Run = plans.Follow(step, plan, snapshot, stop) }, false);
             _effects.RemoveAll(ended.Contains);
             foreach (var effect in step.Effects)
                 _effects.Add(Task.Run(() => executor.RunAsync(effect, snapshot, stop), CancellationToken.None));
+        }
+    }
+
+    /// <inheritdoc cref="PlanWorker.Interrupt"/>
+    /// <param name="isResumed">True at the end of the service, and false after a defect.</param>
+    public void Interrupt(string cluster, bool isResumed)
+    {
+        lock (_gate)
+        {
+            plans.Interrupt(cluster, State.Run, isResumed);
+            State = State with { Run = null };
         }
     }
 

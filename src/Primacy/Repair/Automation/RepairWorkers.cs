@@ -6,20 +6,26 @@ using Primacy.Topology;
 
 namespace Primacy.Repair.Automation;
 
-/// <summary>Keeps one worker for each cluster that has a split, a fence or a standing order.</summary>
+/// <summary>Keeps one worker for each cluster that has a split, a plan, a fence or a standing order.</summary>
 internal sealed partial class RepairWorkers(
     SnapshotFeed feed,
     ServerLookup lookup,
     RepairContextReader contexts,
+    ApprovedPlans approved,
     RepairLog log,
     RepairPolicy policy,
     RepairNotifier notifier,
     Func<RepairWorker> createWorker,
+    TimeProvider time,
     ILogger<RepairWorkers> logger
 )
 {
     /// <summary>A journal that fails again within this time causes no further notifications.</summary>
     static readonly TimeSpan ResumeAfter = TimeSpan.FromSeconds(5);
+
+    static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
+
+    static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(50);
 
     readonly ConcurrentDictionary<string, RepairWorker> _workers = new();
 
@@ -29,8 +35,24 @@ internal sealed partial class RepairWorkers(
     /// <summary>The last advice that receivers got, by cluster. It outlasts a missed probe.</summary>
     readonly Dictionary<string, (string Incident, string Advice, DateTimeOffset HeldAt)> _notified = [];
 
-    /// <summary>Completes when no effect is in progress.</summary>
-    public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+    /// <summary>Lets each worker take a step, and waits until the next one is due.</summary>
+    public async Task StepAsync(CancellationToken stop)
+    {
+        // A new primary ends the wait, since every moment before a fence loses commits.
+        Task[] news = [feed.NextPrimary(), approved.NextNews()];
+        var interval = Step(stop) ? BusyInterval : IdleInterval;
+        using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        await Task.WhenAny([.. news, Task.Delay(interval, time, pause.Token)]);
+        await pause.CancelAsync();
+    }
+
+    /// <summary>Interrupts the runs after the last step, and waits for all effects.</summary>
+    public Task EndAsync()
+    {
+        foreach (var (cluster, worker) in _workers)
+            worker.Interrupt(cluster, isResumed: true);
+        return Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+    }
 
     /// <summary>Lets each worker take a step. Returns true while any has work.</summary>
     public bool Step(CancellationToken stop)
@@ -41,8 +63,13 @@ internal sealed partial class RepairWorkers(
             if (newest.GetValueOrDefault(cluster.Name) is { } snapshot)
                 isBusy |= TryStep(cluster, snapshot, stop);
         }
-        foreach (var removed in _workers.Where(one => !newest.ContainsKey(one.Key) && one.Value.Idle.IsCompleted))
-            _workers.TryRemove(removed);
+        foreach (var removed in _workers.Where(one => !newest.ContainsKey(one.Key)))
+        {
+            if (removed.Value is { State.Run: not null, Snapshot: { } last } worker)
+                StepRemoved(worker, last, stop);
+            else if (removed.Value.Idle.IsCompleted)
+                _workers.TryRemove(removed);
+        }
         return isBusy;
     }
 
@@ -102,7 +129,7 @@ internal sealed partial class RepairWorkers(
         {
             var hasWork = HasWork(cluster, snapshot);
             if (hasWork)
-                _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
+                _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, isRemoved: false, stop);
             if (FindKnownFault(cluster, snapshot) is { } error)
                 Suspend(cluster, snapshot, error);
             else
@@ -118,9 +145,29 @@ internal sealed partial class RepairWorkers(
         // A defect must end neither the repairs of other clusters, nor monitoring in the middle of a split.
         catch (Exception fault)
         {
-            LogFailed(fault, cluster.Name);
+            GiveUp(cluster.Name, fault);
             return false;
         }
+    }
+
+    /// <summary>A rejoin that is under way comes to its end, and the outdated view prevents each further step.</summary>
+    void StepRemoved(RepairWorker worker, ClusterSnapshot last, CancellationToken stop)
+    {
+        try
+        {
+            worker.Step(last, isRemoved: true, stop);
+        }
+        catch (Exception fault)
+        {
+            GiveUp(last.Cluster, fault);
+        }
+    }
+
+    /// <summary>No other run could start while one is stuck at a defect.</summary>
+    void GiveUp(string cluster, Exception fault)
+    {
+        LogFailed(fault, cluster);
+        _workers.GetValueOrDefault(cluster)?.Interrupt(cluster, isResumed: false);
     }
 
     /// <summary>Automation finds other faults by its own entries, but an operator must know in advance.</summary>
@@ -175,12 +222,14 @@ internal sealed partial class RepairWorkers(
     bool HasWork(ClusterOptions cluster, ClusterSnapshot snapshot) =>
         _workers.GetValueOrDefault(cluster.Name)?.State
             is { Split: not null }
+                or { Run: not null }
                 or { Pending.Count: > 0 }
                 or { Routers.IsIdle: false }
         || (_workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial).FollowsDetachedStandby(
             snapshot.View,
             cluster.Repair
         )
+        || approved.Find(cluster.Name) is not null
         || log.Instructions.GetValueOrDefault(cluster.Name)?.Order is not null
         || (
             cluster.Repair is not RepairMode.Observe

@@ -19,17 +19,15 @@ internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<st
     readonly Dictionary<string, RouterRecovery> _recoveries = [];
     int _deletionsMax;
 
-    /// <summary>Returns what is still missing, one sentence each.</summary>
-    /// <param name="isWhole">
-    /// True if the servers are repaired. Until then, a new pgpool would choose the loser or wait for it.
-    /// </param>
-    public async Task<List<string>> CheckAsync(ClusterView view, bool isWhole, CancellationToken cancellation)
+    /// <summary>
+    /// Returns what is still missing, one sentence each. Call it once the servers are repaired: until then, a new
+    /// pgpool would choose the loser or wait for it.
+    /// </summary>
+    /// <param name="isContinued">True if they have stayed so since the last call.</param>
+    public async Task<List<string>> CheckAsync(ClusterView view, bool isContinued, CancellationToken cancellation)
     {
-        if (!isWhole)
-        {
+        if (!isContinued)
             _recoveries.Clear();
-            return [];
-        }
         var pgpools = lookup.FindPgpools(keep.Cluster);
         _deletionsMax = Math.Max(_deletionsMax, pgpools.Count);
         List<string> missing = pgpools.Count < _expected ? ["No pod of pgpool is running."] : [];

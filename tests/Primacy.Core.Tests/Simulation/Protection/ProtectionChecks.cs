@@ -99,7 +99,7 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
             worker.LastRun is not { } last || (last.GaveUpAt is not null && last.Incident == worker.Incident);
         Require(
             effects.All(one =>
-                one.Plan is not { } plan
+                one is not { Plan: { } plan, Repeats: null }
                 || ((isFirstOrRetry || IsLosslessSequel(plan)) && worker.Context.OtherCluster is null)
             ),
             $"5: a plan begins in spite of a brake"
@@ -131,10 +131,11 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
             CheckLoser(action, server);
     }
 
-    public void CheckOverwrite(SimulatedServer loser, SimulatedServer keep)
+    public void CheckOverwrite(SimulatedServer loser, SimulatedServer keep, long? limit)
     {
         var (lost, saved) = (loser.CountCommitsNotIn(keep), Episode.SavedCommits.GetValueOrDefault(loser));
         Require(!Episode.IsPartitioned, $"10: {loser.Name} is restarted, and will return as a primary");
+        Require(lost <= (limit ?? lost), $"6: {loser.Name} is overwritten with {lost} commits, above its limit");
         Require(lost <= saved, $"6: {loser.Name} is overwritten with {lost} commits, of which {saved} are saved");
         Require(
             !loser.HasDelaySetting && !(loser.Branch.IsAtTarget && loser.Branch.Parent == keep.Branch),

@@ -59,6 +59,18 @@ sealed class ProtectionHistory : ISimulationResult
         return Run(history, PartitionEpisode.LengthMilliseconds);
     }
 
+    /// <summary>Runs one <see cref="PlanEpisode"/>.</summary>
+    public static ProtectionHistory RunPlan(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = PlanEpisode.IsInPods(seed)
+            ? ProtectedCluster.InPods(history)
+            : ProtectedCluster.WithoutManager(history);
+        history.Services.Add(new(history, "first", [cluster]));
+        new PlanEpisode(history, cluster).Begin(seed);
+        return Run(history, PlanEpisode.LengthMilliseconds);
+    }
+
     /// <summary>Runs one <see cref="TrafficEpisode"/>.</summary>
     public static ProtectionHistory RunTraffic(int seed)
     {

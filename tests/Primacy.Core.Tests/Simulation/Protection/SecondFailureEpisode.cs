@@ -59,8 +59,15 @@ sealed class SecondFailureEpisode(ProtectionHistory history, ProtectedCluster cl
             cluster.Model.Cut(standby, isSilent: false);
         Episode.StrayClient = _loser;
         At(1000, "a commit on each side", () => _ = (_loser.TryCommit(), _kept.TryCommit()));
-        At(15_000, $"the operator keeps {_kept.Name}", () => _worker.Approve(_loser));
+        At(15_000, $"the operator keeps {_kept.Name}", Approve);
         At(20_000, "the standbys follow", () => Follow(_kept, except: leavesThird ? _third : null));
+    }
+
+    /// <summary>There is no plan while a primary has missed its probe.</summary>
+    void Approve()
+    {
+        if (!_worker.Approve(_kept, rejoins: false) && _scheduler.NowMilliseconds < SecondMilliseconds / 2)
+            _scheduler.After(500, Approve);
     }
 
     /// <summary>Promotes a standby that lacks a commit. A primary that has crashed returns later.</summary>

@@ -10,7 +10,7 @@ namespace Primacy.Simulation.Protection;
 /// Runs the state machine of repairs for one cluster in one service, and applies its effects to the simulated servers.
 /// They take time and may fail. A restart ends them, and keeps only what the journal has.
 /// </summary>
-sealed class SimulatedWorker : IWatchObserver
+sealed partial class SimulatedWorker : IWatchObserver
 {
     static readonly ActionAvailability Possible = new ActionAvailability.Possible("", "");
 
@@ -21,9 +21,7 @@ sealed class SimulatedWorker : IWatchObserver
     RepairState _state = RepairState.Initial;
     PrimarySuccession _succession = PrimarySuccession.None;
     ClusterStep? _newest;
-    RunningPlan? _running;
     string? _vetoed;
-    (string? Incident, ApprovedRepair? Repair) _approved;
     int _generation;
 
     public SimulatedWorker(ProtectionHistory history, SimulatedService service, ProtectedCluster cluster)
@@ -43,8 +41,6 @@ sealed class SimulatedWorker : IWatchObserver
 
     public SimulatedWatcher Watcher { get; }
 
-    public AutomaticRun? LastRun { get; private set; }
-
     /// <summary>True if no request for evidence fails at random.</summary>
     public bool HasReliableEvidence { get; private set; }
 
@@ -58,8 +54,9 @@ sealed class SimulatedWorker : IWatchObserver
             IsFollower = !Service.IsLeader,
             Incident = Incident,
             VetoedBy = _vetoed is not null && _vetoed == Incident ? "the operator" : null,
-            Approved = _approved.Incident == Incident ? _approved.Repair : null,
-            Running = _running,
+            LastVeto = _vetoed is null ? null : new(_vetoed, "the operator", 1),
+            Approved = ApprovedRepair.Of(_runs.LastOrDefault(), Incident),
+            Running = RunningPlan.Of(_runs.LastOrDefault()),
             LastRun = LastRun,
             OtherCluster = Service.Workers.FirstOrDefault(one => one != this && one.Incident is not null)?.Cluster.Name,
         };
@@ -78,6 +75,7 @@ sealed class SimulatedWorker : IWatchObserver
             [
                 new("pod", "pod", Possible)
                 {
+                    IsPassive = true,
                     ReplacesPods = true,
                     WaitReason = Cluster.Episode.IsPartitioned ? "It is cut off." : null,
                 },
@@ -107,18 +105,10 @@ sealed class SimulatedWorker : IWatchObserver
 
     public void Veto() => _vetoed = Incident;
 
-    /// <summary>Carries out an operator's plan up to its wait for the rejoin.</summary>
-    public void Approve(SimulatedServer loser)
-    {
-        _approved = (Incident, new("the operator", new(loser.Name), _clock.Now));
-        (loser.Fence, loser.IsFenceChosen) = (SimulatedFence.Settings, true);
-    }
-
     public void Restarted()
     {
         _generation++;
-        if (_running is not null)
-            EndPlan(EffectStatus.Failed);
+        (_plan, _unfinished) = (PlanInputs.None, _runs.FindLast(one => one.State is RepairRunState.Running));
         _succession = PrimarySuccession.From(_newest?.State ?? ClusterState.Initial);
         _state = RepairState.Initial;
         _results.Clear();
@@ -135,22 +125,42 @@ sealed class SimulatedWorker : IWatchObserver
         HasReliableEvidence = seen.HasReliableEvidence;
         _checks.CheckPoll(step, _succession, seen.HasReliableEvidence);
         Polled?.Invoke(step);
+        RestoreRun(step.View);
+        StepRepairs(step);
+    }
+
+    public bool Export(SimulatedServer loser, SimulatedServer keep)
+    {
+        if (Scheduler.Chance(0.1))
+        {
+            Cluster.Episode.FailedExports++;
+            return false;
+        }
+        Cluster.Episode.SavedCommits[loser] = loser.CountCommitsNotIn(keep);
+        return true;
+    }
+
+    void StepRepairs(ClusterStep step)
+    {
         var inputs = new RepairInputs(step.View, step.Assessment, step.State.Incidents, Context, _ => Actions)
         {
             Results = [.. _results],
+            Plan = _plan,
             IsAnnouncementDelivered = true,
         };
-        (_state, var entries, var effects) = RepairStateMachine.Step(_state, inputs, _clock.Now);
+        var next = RepairStateMachine.Step(_state, inputs, _clock.Now);
+        (_state, var entries, var effects) = next;
         _results.Clear();
         _history.Phases.UnionWith(_state.Servers.Select(server => server.Phase));
         foreach (var entry in entries)
         {
             Cluster.Trace($"{Service.Name}: {entry.Text}");
             if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
-                Watcher.Report(new(new(fenced), _clock.Now));
+                ReportFence(new(fenced));
             Notify(entry, step);
         }
         _checks.CheckStep(_state, entries, effects);
+        FollowRun(next);
         foreach (var effect in effects)
             Later(effect.Action is RepairAction.Export ? 2000 : 200, () => Complete(effect));
     }
@@ -193,14 +203,12 @@ sealed class SimulatedWorker : IWatchObserver
     EffectStatus Execute(RepairEffect effect, SimulatedServer server)
     {
         _history.Actions.Add(effect.Action);
-        _checks.CheckAction(effect.Action, server);
+        if (effect.Authority is not RepairAuthority.Approval || Cluster.Configuration.IsAutomatic)
+            _checks.CheckAction(effect.Action, server);
         switch (effect)
         {
             case { Plan: { } plan }:
-                LastRun = new(plan.Case.Incident, _clock.Now, HasFailed: false);
-                _running = new(effect.Server.Instance, IsAutomatic: true, IsVerifying: false);
-                Later(3000, () => EndPlan(RunPlan(effect, plan, server)));
-                return EffectStatus.Done;
+                return Start(plan, PlanApproval.Of(effect, plan)) ? EffectStatus.Done : EffectStatus.Failed;
             case { Action: RepairAction.UrgentFence or RepairAction.Fence, Keep: { } keep }:
                 return Fence(server, Cluster[keep.Instance]);
             case { Action: RepairAction.MoveRouter, Keep: { } keep }:
@@ -244,67 +252,6 @@ sealed class SimulatedWorker : IWatchObserver
             return EffectStatus.Failed;
         Cluster.Target = keep;
         return EffectStatus.Done;
-    }
-
-    bool Export(SimulatedServer loser, SimulatedServer keep)
-    {
-        if (Scheduler.Chance(0.1))
-        {
-            Cluster.Episode.FailedExports++;
-            return false;
-        }
-        Cluster.Episode.SavedCommits[loser] = loser.CountCommitsNotIn(keep);
-        return true;
-    }
-
-    /// <summary>
-    /// Follows the executor of plans, with the same checks of the core.
-    /// </summary>
-    EffectStatus RunPlan(RepairEffect effect, RepairPlan plan, SimulatedServer loser)
-    {
-        var keep = Cluster[plan.Case.Keep.Instance];
-        if (
-            _newest is not { } step
-            || !MayAct(effect)
-            || PlanValidator.BeforeFence(plan, step.View, step.Assessment, step.State.Incidents).Count > 0
-        )
-            return EffectStatus.Withheld;
-        _checks.CheckAction(effect.Action, loser);
-        if (!plan.Rejoins)
-        {
-            loser.Mode = ServerMode.Down;
-            return EffectStatus.Done;
-        }
-        var lost = loser.CountCommitsNotIn(keep);
-        // Its fence step fails while WAL advances.
-        if (
-            Cluster.LeakingSince is not null
-            || keep.Mode is not ServerMode.Primary
-            || lost > plan.LossLimit
-            || (Cluster.Episode.FailingPlans is null ? Scheduler.Chance(0.3) : Cluster.Episode.FailingPlans-- > 0)
-        )
-            return EffectStatus.Failed;
-        if (lost > 0 && !Export(loser, keep) && plan.NeedsRows)
-            return EffectStatus.Failed;
-        _checks.CheckOverwrite(loser, keep);
-        Cluster.Trace($"{Service.Name} rejoins {loser.Name}");
-        Cluster.Rebuild(loser, keep);
-        foreach (
-            var companion in PlanValidator.WithCurrentPods(plan, step.View, step.Assessment).Case.Pods?.Members ?? []
-        )
-            Cluster.Rebuild(Cluster[companion.Instance], keep);
-        return EffectStatus.Done;
-    }
-
-    void EndPlan(EffectStatus status)
-    {
-        Cluster.Trace($"{Service.Name}: the plan ends: {status}");
-        _running = null;
-        LastRun = LastRun! with
-        {
-            HasFailed = status is EffectStatus.Failed,
-            GaveUpAt = status is EffectStatus.Done ? null : _clock.Now,
-        };
     }
 
     void Later(long millisecondsMax, Action action)

@@ -145,7 +145,7 @@ public sealed class PageSizeTests
         await using var server = await WebServer.Start();
         server.Access = WebServer.Tokens;
         ManyClusters.Fill(server, 2000, "a-name-that-is-as-long-as-the-name-of-a-cluster-may-be-and");
-        var actor = new Primacy.Notifications.Muting.Actor("anna", "bearer", "::1");
+        var actor = new Actor("anna", "bearer", "::1");
         foreach (var cluster in server.Watched.Take(300))
         {
             server.Acts.ScheduleMaintenance(

@@ -10,6 +10,7 @@ using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Repair.Automation;
 using Primacy.Saving.Exporting;
 using Primacy.Storage;
 using Primacy.Timelines;
@@ -148,6 +149,7 @@ sealed class WebServer : IAsyncDisposable
             new LossRegistry(journal, _ => { }, time ?? TimeProvider.System, NullLogger<LossRegistry>.Instance)
         );
         WebServices.Add(builder.Services);
+        builder.Services.AddSingleton<DeliveryCheck>((_, _) => true);
         var app = builder.Build();
         WebEndpoints.Guard(app);
         WebEndpoints.Map(app);
@@ -157,6 +159,9 @@ sealed class WebServer : IAsyncDisposable
         server.Watched.AddRange(watched.Select(name => new ClusterOptions { Name = name, Instances = [] }));
         return server;
     }
+
+    /// <summary>Lets the workers of repairs take a step, as the service's loop would.</summary>
+    public void StepRepairs() => _app.Services.GetRequiredService<RepairWorkers>().Step(CancellationToken.None);
 
     /// <summary>Stops like a process that exits: open connections break.</summary>
     public Task Stop() => _app.StopAsync();

@@ -1,10 +1,11 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
+using Primacy.Hosting;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
-using Primacy.Saving.Recording;
+using Primacy.Repair.Automation;
 using Primacy.Storage;
 using Primacy.Topology;
 using Xunit;
@@ -12,7 +13,7 @@ using Xunit;
 namespace Primacy.Tests.Repair;
 
 /// <summary>Runs during which the cluster or the recording changes.</summary>
-public sealed class PlanExecutorTests : IAsyncLifetime
+public sealed class PlanRunTests : IAsyncLifetime
 {
     readonly TemporaryDirectory _directory = new();
     readonly SnapshotFeed _feed = new();
@@ -23,6 +24,8 @@ public sealed class PlanExecutorTests : IAsyncLifetime
 
     /// <summary>Held while publishing an observation that depends on the progress of the run.</summary>
     readonly Lock _looking = new();
+    readonly CancellationTokenSource _stop = new();
+    ServiceProvider _services = null!;
     SqliteJournal _journal = null!;
     RepairLog _repairLog = null!;
     RepairCoordinator _repairs = null!;
@@ -30,6 +33,8 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     static TimeProvider Time => TimeProvider.System;
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    RepairWorkers Workers => _services.GetRequiredService<RepairWorkers>();
 
     public ValueTask InitializeAsync()
     {
@@ -43,7 +48,10 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     public async ValueTask DisposeAsync()
     {
         _fence.Away.TrySetResult();
-        await _repairs.DisposeAsync();
+        await _stop.CancelAsync();
+        await Workers.EndAsync();
+        await _services.DisposeAsync();
+        _stop.Dispose();
         _journal.Dispose();
         _directory.Dispose();
     }
@@ -67,7 +75,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     [Fact]
     public async Task Run_ObservationExpiresBeforeFence_Stops()
     {
-        await _repairs.DisposeAsync();
+        await _services.DisposeAsync();
         _repairs = RepairsWith(look: TimeSpan.FromSeconds(3));
         _fence.Fence = async order =>
         {
@@ -164,6 +172,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             () =>
             {
                 _feed.Publish(SplitSnapshots.At(Time.GetUtcNow()) with { Incidents = [] });
+                Workers.Step(_stop.Token);
                 return _repairs.GetLatestRun("orders") is { State: not RepairRunState.Running };
             },
             "the run has ended"
@@ -231,10 +240,8 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         _fence.Breach = obstacle is "breach" ? "shop is open." : null;
         _fence.Incomplete = obstacle is "recording" ? "It crashed." : null;
         var plan = (await _repairs.GetStatusAsync("orders", null, Cancellation))!.Plan!;
-        var approval = new PlanApproval("orders", "", null, "x", RepairRun.Automation)
-        {
-            Veto = () => obstacle is "veto" && _fence.Fenced > 0 ? "anna vetoed it." : null,
-        };
+        var approval = new PlanApproval("orders", "", null, "x", RepairRun.Automation);
+        _fence.WhenFenced = obstacle is "veto" ? Veto : () => { };
 
         var started = _repairs.Start(plan with { LossLimit = obstacle is "loss" ? 1 : 2 }, approval);
         var run = await WaitForEndAsync(Assert.IsType<OperationResult<RepairRun>.Succeeded>(started).Value);
@@ -249,8 +256,6 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     public async Task Approval_OverrulesAVeto_UnlessThatIsRepeated(bool isRepeated, string outcome)
     {
         _rejoiners.Add(new FailingRejoiner());
-        var snapshot = _feed.Newest["orders"];
-        var incident = snapshot.FindSplit()!.Key;
         Veto();
 
         var started = await ApproveAsync();
@@ -258,8 +263,6 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             Veto();
 
         Assert.Contains(outcome, (await WaitForEndAsync(started)).Outcome, StringComparison.Ordinal);
-
-        void Veto() => _repairLog.Write(snapshot, new("repair.veto", "x"), known => known.WithVeto(incident, "anna"));
     }
 
     [Fact]
@@ -289,22 +292,22 @@ public sealed class PlanExecutorTests : IAsyncLifetime
 
     [Theory]
     [InlineData(false, "It was called.")]
-    [InlineData(true, "Not now. If db1 is stopped, rejoin it by hand.")]
+    [InlineData(true, "at the top of the configuration. If db1 is stopped, rejoin it by hand.")]
     [Trait("Category", "Slow")]
     public async Task Rejoin_ThatWaits_IsGivenUpOnlyIfAnObjectionLasts(bool lasts, string outcome)
     {
         var waits = 0;
-        _rejoiners.Add(new FailingRejoiner { WaitReason = () => _fence.Fenced > 0 && ++waits < 4 ? "Later." : null });
-        var plan = (await _repairs.GetStatusAsync("orders", null, Cancellation))!.Plan!;
-        var approval = new PlanApproval("orders", "", null, "x", RepairRun.Automation)
-        {
-            Veto = () => waits is 2 or 4 || (lasts && waits > 2) ? "Not now." : null,
-        };
+        _rejoiners.Add(new FailingRejoiner { WaitReason = () => _fence.Fenced > 0 ? Wait() : null });
 
-        var started = _repairs.Start(plan, approval);
-        var run = await WaitForEndAsync(Assert.IsType<OperationResult<RepairRun>.Succeeded>(started).Value);
+        var run = await WaitForEndAsync(await ApproveAsync());
 
         Assert.Contains(outcome, run.Outcome, StringComparison.Ordinal);
+
+        string? Wait()
+        {
+            _repairs.Policy.IsDisabled = ++waits is 2 or 4 || (lasts && waits > 2);
+            return waits < 4 ? "Later." : null;
+        }
     }
 
     [Fact]
@@ -344,24 +347,36 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             Instances = [],
             Repair = RepairMode.Propose,
         };
-        var notifier = new RepairNotifier(_feed, _ => null, _notified.Add, Time);
-        _repairLog = new RepairLog(_journal.Repairs, _feed, notifier, Time, new Logger<RepairLog>(_log));
-        return new RepairCoordinator(
-            _feed,
-            new AvailableActionsProvider(
-                new RepairTools([_fence], _rejoiners, _fence),
-                times,
-                Time,
-                NullLogger<AvailableActionsProvider>.Instance
-            ),
-            new RepairPolicy(new ServerLookup(() => [cluster])),
-            _repairLog,
-            times,
-            Time
-        );
+        var services = new ServiceCollection().AddLogging();
+        RepairServices.Add(services);
+        _services = services
+            .AddSingleton(times)
+            .AddSingleton(Time)
+            .AddSingleton(_feed)
+            .AddSingleton<IRepairStore>(_journal.Repairs)
+            .AddSingleton<WatchedClusters>(() => [cluster])
+            .AddSingleton<DeliveryCheck>((_, _) => true)
+            .AddSingleton<ILogger<RepairLog>>(new Logger<RepairLog>(_log))
+            .AddSingleton(new ActiveMutes(_ => []))
+            .AddSingleton(new RepairNotifier(_feed, _ => null, _notified.Add, Time))
+            .AddSingleton(new RepairTools([_fence], _rejoiners, _fence))
+            .BuildServiceProvider();
+        _repairLog = _services.GetRequiredService<RepairLog>();
+        return _services.GetRequiredService<RepairCoordinator>();
     }
 
-    void Look(int members = 3) => _feed.Publish(SplitSnapshots.At(Time.GetUtcNow(), members: members));
+    void Veto()
+    {
+        var snapshot = _feed.Newest["orders"];
+        _repairLog.Write(snapshot, new("repair.veto", "x"), known => known.WithVeto(snapshot.FindSplit()!.Key, "anna"));
+    }
+
+    /// <summary>Publishes a poll, and lets the worker take a step.</summary>
+    void Look(int members = 3)
+    {
+        _feed.Publish(SplitSnapshots.At(Time.GetUtcNow(), members: members));
+        Workers.Step(_stop.Token);
+    }
 
     async Task<RepairRun> ApproveAsync()
     {
@@ -388,115 +403,11 @@ public sealed class PlanExecutorTests : IAsyncLifetime
                     if (isLooking?.Invoke() ?? _fence.Fenced == 0 || _fence.Fence is null)
                         Look();
                 }
+                Workers.Step(_stop.Token);
                 return false;
             },
             "the run has ended"
         );
         return _repairs.GetLatestRun("orders")!;
-    }
-}
-
-/// <summary>Ends the run when it is called after its passing failures.</summary>
-sealed class FailingRejoiner(int passingFailures = 0) : IRejoiner
-{
-    public string Name => "scripted";
-
-    public ValueTask<ActionAvailability> CheckAvailabilityAsync(
-        RepairTarget loser,
-        RepairTarget keep,
-        CancellationToken cancellation
-    ) => new(new ActionAvailability.Possible("Rejoins.", ""));
-
-    public Func<string?> WaitReason { get; init; } = () => null;
-
-    public Task<string?> FindWaitReasonAsync(RepairTarget loser, RepairTarget keep, CancellationToken cancellation) =>
-        Task.FromResult(WaitReason());
-
-    public Task<StepResult> RejoinAsync(RejoinRequest request, CancellationToken cancellation) =>
-        Task.FromResult(
-            passingFailures-- > 0
-                ? StepResult.Failed("It is cut off.") with
-                {
-                    IsPassing = true,
-                }
-                : StepResult.Failed("It was called.")
-        );
-}
-
-/// <summary>A scripted fence and recorder, for moments that real servers cannot reproduce.</summary>
-sealed class ScriptedFence : IFence, IBranchRecorder, IBranchRecording
-{
-    public const string Evidence = "It is closed. To undo it: ALTER DATABASE shop ALLOW_CONNECTIONS true;";
-
-    /// <summary>Returns why the fence refuses; null if it succeeds.</summary>
-    public Func<FenceRequest, Task<string?>>? Fence { get; set; }
-
-    public ActionAvailability Recording { get; set; } = new ActionAvailability.Possible("Records.", "");
-
-    public string? CatchUp { get; set; }
-
-    /// <summary>The reason why the fence no longer holds.</summary>
-    public string? Breach { get; set; }
-
-    /// <summary>The reason why the recording is incomplete.</summary>
-    public string? Incomplete { get; set; }
-
-    public int Fenced { get; private set; }
-
-    public int Disposed { get; private set; }
-
-    public bool IsSlowToEnd { get; set; }
-
-    /// <summary>Runs when a recording is disposed of.</summary>
-    public Action WhenDisposed { get; set; } = () => { };
-
-    /// <summary>Completes the disposal of a slow recording.</summary>
-    public TaskCompletionSource Away { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    public string Name { get; set; } = "sql";
-
-    public FenceEffect Effect { get; set; } = FenceEffect.BlocksWrites;
-
-    public string Directory => "branches/orders/db1";
-
-    public Lsn FlushedLsn => Lsn.Parse("0/5000110");
-
-    public string? Fault { get; set; }
-
-    public ValueTask<ActionAvailability> CheckAvailabilityAsync(RepairTarget loser, CancellationToken cancellation) =>
-        new(new ActionAvailability.Possible("Closes shop.", ""));
-
-    public async Task<FenceResult> FenceAsync(FenceRequest order, CancellationToken cancellation)
-    {
-        Fenced++;
-        return Fence is not null && await Fence(order) is { } why
-            ? new FenceResult.Refused(why)
-            : new FenceResult.Fenced(Evidence, FlushedLsn);
-    }
-
-    public ValueTask<ActionAvailability> CheckAvailabilityAsync(
-        RepairTarget loser,
-        Lsn fork,
-        CancellationToken cancellation
-    ) => new(Recording);
-
-    public Task<RecordingStart> StartAsync(RepairTarget loser, Lsn fork, CancellationToken cancellation) =>
-        Task.FromResult<RecordingStart>(new RecordingStart.Started(this));
-
-    public Task<string?> FindBreachAsync(RepairTarget loser, CancellationToken cancellation) => Task.FromResult(Breach);
-
-    public void CloseInterrupted() { }
-
-    public Task<string?> CatchUpAsync(CancellationToken cancellation) => Task.FromResult(CatchUp);
-
-    public Task<RecordingResult> CompleteAsync(Lsn? stoppedAt, CancellationToken cancellation) =>
-        Task.FromResult(new RecordingResult(FlushedLsn, Incomplete));
-
-    public async ValueTask DisposeAsync()
-    {
-        if (IsSlowToEnd)
-            await Away.Task;
-        WhenDisposed();
-        Disposed++;
     }
 }

@@ -1,0 +1,307 @@
+using Primacy.Topology;
+
+namespace Primacy.Repair;
+
+/// <summary>
+/// Takes a run as far as one step of <see cref="RepairStateMachine"/> can. Each step of its plan is checked against a
+/// poll that started after the step before had ended, written down, carried out, and written down again.
+/// </summary>
+/// <remarks>
+/// Without a fence by SQL, the limit of the loss is compared with the last count before the server is stopped. Later
+/// commits are in the recording.
+/// </remarks>
+internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTimeOffset now)
+{
+    /// <summary>The pause between two attempts to rejoin grows by this part of the time since the first one.</summary>
+    const int PausesPerAge = 10;
+
+    public PlanRun Run { get; private set; } = run.ClampTo(now);
+
+    /// <summary>The states of the run that have to be written down before its effect begins.</summary>
+    public List<RunEntry> Records { get; } = [];
+
+    public List<RepairLogEntry> Entries { get; } = [];
+
+    /// <summary>The effect that begins; null if none does.</summary>
+    public PlanEffect? Effect { get; private set; }
+
+    RepairPlan Plan => Run.Plan;
+
+    RepairRun Record => Run.Record;
+
+    ClusterView View => inputs.View;
+
+    RepairTimeouts Timeouts => inputs.Plan.Timeouts;
+
+    PlanGuard Guard => new(Run, inputs.Context, View, inputs.Assessment, inputs.Incidents, inputs.Plan);
+
+    TimeSpan Elapsed => now - Run.Since;
+
+    string StepName => $"step {Run.Index + 1}, {Record.Steps[Run.Index].Title}";
+
+    /// <param name="changing">The servers whose fence another effect is changing.</param>
+    public void Advance(IReadOnlyCollection<InstanceId> changing)
+    {
+        if ((Run.Pending, inputs.Plan.Result) is ({ } effect, { } result))
+        {
+            Run = Run with { Pending = null };
+            Apply(effect, result);
+        }
+        for ((int, PlanStage)? before = null; before != (Run.Index, Run.Stage); )
+        {
+            before = (Run.Index, Run.Stage);
+            Continue(changing);
+        }
+    }
+
+    /// <summary>Ends the wait for the result, because a newer plan is carried out.</summary>
+    public void GiveWay()
+    {
+        if (Run.Stage is not PlanStage.Ended)
+            Finish(new(false, $"A newer plan was approved. {Run.Verification.Missing}"));
+    }
+
+    void Continue(IReadOnlyCollection<InstanceId> changing)
+    {
+        switch (Run.Stage)
+        {
+            case PlanStage.Waiting:
+                AwaitLastingResult();
+                break;
+            case PlanStage.Queued when !Run.Step.IsGuarded:
+                BeginStep();
+                break;
+            case PlanStage.Queued when !changing.Any(Run.Claims):
+                GoOnUnless(Guard.FindGeneralObjection(), PlanStage.Counting);
+                break;
+            case PlanStage.Counting:
+                CheckLoss();
+                break;
+            case PlanStage.Checking when Run.Pending is null:
+                CheckServers();
+                break;
+            case PlanStage.Acting:
+                Act();
+                break;
+        }
+    }
+
+    void Apply(PlanEffect effect, PlanEffectResult result)
+    {
+        if (effect is PlanEffect.TryRejoin)
+            ApplyWait(result.IsDone ? null : result.Outcome);
+        else if (Run.Step.Kind is PlanStepKind.Verify)
+            ApplyToVerification(effect, result);
+        else if (effect is PlanEffect.CarryOut)
+            ApplyToStep(result);
+        else if (result.IsDone)
+            BeginStep();
+        else
+            Refuse(result.Outcome);
+    }
+
+    /// <summary>Compares the loss with the limit of the plan once writes are blocked, when the count is final.</summary>
+    void CheckLoss()
+    {
+        if ((Plan.LossLimit, Run.StoppedAt) is not ({ } limit, { } position))
+            Enter(PlanStage.Checking);
+        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { } lost)
+            GoOnUnless(
+                lost > limit ? $"Client transactions on {Record.Loser}: {lost}, but the plan allows {limit}." : null,
+                PlanStage.Checking
+            );
+        else if (Elapsed >= Timeouts.Count)
+            Refuse($"The transactions of {Record.Loser} were not counted up to {position}.");
+    }
+
+    void CheckServers()
+    {
+        if (View.At < Run.Since || inputs.Context.IsViewOutdated)
+        {
+            if (Elapsed >= Timeouts.Observation)
+                Refuse(Guard.NotChecked);
+        }
+        else if ((Guard.FindVeto() ?? Guard.FindChange()) is { } objection)
+            Refuse(objection);
+        // Clients that got in again may have written more than was recorded and counted.
+        else if (Record.FenceMethods is [.., var last])
+            Begin(new PlanEffect.TryFences([last]));
+        else
+            BeginStep();
+    }
+
+    void BeginStep()
+    {
+        Write(step => step with { State = RepairStepState.Begun, BegunAt = now }, $"starts: {Run.Step.Action}");
+        Enter(PlanStage.Acting);
+    }
+
+    void Act()
+    {
+        switch (Run.Step.Kind)
+        {
+            case PlanStepKind.Verify:
+                Verify();
+                break;
+            case PlanStepKind.Rejoin:
+                Rejoin();
+                break;
+            case PlanStepKind.CountRows when Run is { Pending: null, StoppedAt: { } end }:
+                var lost = PlanValidator.CountLoss(Plan.Case, View, end);
+                if (lost is not null || Elapsed >= Timeouts.Observation)
+                    Begin(new PlanEffect.CarryOut(lost));
+                break;
+            case var _ when Run.Pending is null:
+                Begin(new PlanEffect.CarryOut());
+                break;
+        }
+    }
+
+    /// <summary>A rejoin may take hours. It ends if the loser returns as a primary, so that it is fenced again.</summary>
+    void Rejoin()
+    {
+        if (PlanValidator.FindRelapse(Plan, View) is { } relapse)
+            Run = Run with { Abortion = $"{relapse} Request a new plan." };
+        if (Run.Pending is not null)
+            return;
+        if (Run.Abortion is { } abortion)
+            Finish(new(false, abortion));
+        else if (Run.Delay is not { } failure)
+            Begin(new PlanEffect.CarryOut());
+        else if (now - failure.At < Timeouts.Retry + ((failure.At - Run.Since) / PausesPerAge))
+            return;
+        else if (Guard.FindVeto() is { } veto)
+            Finish(new(false, $"{failure.Reason} It is not repeated: {veto}"));
+        else
+            Begin(new PlanEffect.CarryOut());
+    }
+
+    void ApplyToStep(PlanEffectResult result)
+    {
+        if (result.IsDone && Run.Step.Kind is PlanStepKind.Fence)
+            Run = Run with { StoppedAt = result.StoppedAt, Plan = result.Plan ?? Plan };
+        if (Run.Abortion is { } abortion)
+            Finish(new(false, abortion));
+        else if (Run.Step.Kind is PlanStepKind.Rejoin && result.IsPassing && Elapsed < RejoinTimeout)
+            RepeatRejoin(result.Outcome);
+        else
+            Finish(result);
+    }
+
+    /// <summary>The loser is already stopped, so no later plan could rejoin it once it reaches the primary.</summary>
+    void RepeatRejoin(string failure)
+    {
+        if (Run.Delay is null)
+            Entries.Add(
+                new(
+                    "repair.step",
+                    $"{Record.Loser} cannot connect to {Record.Keep}. Primacy repeats the rejoin until it can. {failure}",
+                    $"Check the network and the login from {Record.Loser} to {Record.Keep}."
+                )
+                {
+                    Actor = Record.Actor,
+                }
+            );
+        Run = Run with { Delay = new(failure, now) };
+    }
+
+    void Verify()
+    {
+        if (inputs.Plan.IsRemoved)
+        {
+            Finish(new(false, $"{Record.Cluster} is no longer monitored."));
+            return;
+        }
+        if (View.At < Run.Since || View.At == Run.Verification.At)
+            return;
+        var verification = Run.Verification.Next(Plan, inputs);
+        Run = Run with { Verification = verification };
+        if (verification.FindResult(Plan, View, Run.Since, Timeouts.Verify) is { } result)
+            Finish(result);
+        else if (Run.Pending is not null)
+            return;
+        else if (verification.AreServersWhole)
+            Begin(new PlanEffect.RestoreRouters(IsContinued: verification.MissingOnRouters is not null));
+        else if (
+            View[Plan.Case.Loser.Instance]?.State is { Role: ServerRole.Primary }
+            && (now - (verification.FencesHeldAt ?? Run.Since)).Duration() >= Timeouts.BreachCheck
+        )
+            Begin(new PlanEffect.TryFences(Record.FenceMethods));
+    }
+
+    void ApplyToVerification(PlanEffect effect, PlanEffectResult result)
+    {
+        switch (effect, result.IsDone)
+        {
+            case (PlanEffect.TryFences, true):
+                Run = Run with { Verification = Run.Verification with { FencesHeldAt = now } };
+                break;
+            case (PlanEffect.TryFences, false):
+                Finish(new(false, $"{result.Outcome} Request a new plan."));
+                break;
+            case (_, true):
+                Finish(new(true, Run.Step.Effect + result.Outcome));
+                break;
+            case (_, false) when !result.IsPassing:
+                Finish(result);
+                break;
+            case (_, false) when Run.Verification.AreServersWhole:
+                Run = Run with { Verification = Run.Verification with { MissingOnRouters = result.Outcome } };
+                break;
+        }
+    }
+
+    /// <summary>
+    /// Ends the current step. The failure of one that changes no server prevents a rejoin, but waiting for the result
+    /// does no harm.
+    /// </summary>
+    void Finish(PlanEffectResult result)
+    {
+        var (state, how) = result.IsDone ? (RepairStepState.Done, "is done") : (RepairStepState.Failed, "has failed");
+        Write(step => step with { State = state, EndedAt = now, Outcome = result.Outcome }, $"{how}: {result.Outcome}");
+        if (!result.IsDone && Run.Step.IsGuarded)
+            End(RepairRunState.Stopped, $"Stopped at {StepName}: {result.Outcome}");
+        else if (Run.Index + 1 < Plan.Steps.Count)
+            Enter(PlanStage.Waiting, Run.Index + 1);
+        else if (Record.FailedStep is { } failed)
+            End(RepairRunState.NotVerified, $"Not verified: {failed.Outcome}");
+        else
+            End(RepairRunState.Verified, Run.Step.Effect);
+    }
+
+    void GoOnUnless(string? objection, PlanStage next)
+    {
+        if (objection is null)
+            Enter(next);
+        else
+            Refuse(objection);
+    }
+
+    void Refuse(string objection) => End(RepairRunState.Stopped, $"Stopped before {StepName}: {objection}");
+
+    void End(RepairRunState state, string summary)
+    {
+        Run = Run with { Record = Record.AsFinished(state, now, summary, inputs.Plan.Recording) };
+        Records.Add(new(Record, "repair.end", Record.Outcome!));
+        Enter(PlanStage.Ended);
+    }
+
+    void Enter(PlanStage stage, int? index = null) =>
+        Run = Run with
+        {
+            Index = index ?? Run.Index,
+            Stage = stage,
+            Since = now,
+            Pending = null,
+            Delay = null,
+            Abortion = null,
+        };
+
+    void Begin(PlanEffect effect) => (Run, Effect) = (Run with { Pending = effect }, effect);
+
+    void Write(Func<RepairRunStep, RepairRunStep> change, string text)
+    {
+        Run = Run with { Record = Record.WithStep(Run.Index, change) };
+        Records.Add(new(Record, "repair.step", $"{StepName}, {text}"));
+    }
+}
