@@ -11,7 +11,7 @@ internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, s
     /// <summary>The number of the run under this approval: see <see cref="PlanRetry.IsCoveredBy"/>.</summary>
     public int Attempt { get; init; } = 1;
 
-    /// <summary>The gravest action in a plan of automation, which the gate must keep allowing; otherwise null.</summary>
+    /// <summary>The gravest action of an automatic plan, which the gate must keep allowing; else null.</summary>
     public RepairAction? AutomaticAction { get; init; }
 
     /// <summary>The vetoes before it. An operator's approval overrules these, but not a later one.</summary>

@@ -117,7 +117,7 @@ internal enum PlanStage
     /// <summary>The count of the loss has to reach the position at which writes were blocked.</summary>
     Counting,
 
-    /// <summary>The step is checked against a poll that has started in this stage, and the last fence is tried.</summary>
+    /// <summary>The step is checked against a poll from this stage, and the last fence is tried.</summary>
     Checking,
 
     /// <summary>The step is written down, and is carried out.</summary>

@@ -18,7 +18,7 @@ internal sealed partial class PlanSteps
             Enter(PlanStage.Queued);
     }
 
-    /// <summary>Returns the rejoin that the current step sets off; null if it sets off none, or must not wait.</summary>
+    /// <summary>Returns the rejoin that the step sets off; null if there is none, or it must not wait.</summary>
     PlanStep? FindRejoinToAwait() =>
         Run.Step switch
         {

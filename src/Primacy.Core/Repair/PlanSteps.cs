@@ -100,7 +100,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Refuse(result.Outcome);
     }
 
-    /// <summary>Compares the loss with the limit of the plan once writes are blocked, when the count is final.</summary>
+    /// <summary>Compares the loss with the plan's limit once writes are blocked, when the count is final.</summary>
     void CheckLoss()
     {
         if ((Plan.LossLimit, Run.StoppedAt) is not ({ } limit, { } position))
@@ -157,7 +157,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
         }
     }
 
-    /// <summary>A rejoin may take hours. It ends if the loser returns as a primary, so that it is fenced again.</summary>
+    /// <summary>A rejoin may take hours. It ends if the loser returns as a primary, to be fenced again.</summary>
     void Rejoin()
     {
         if (PlanValidator.FindRelapse(Plan, View) is { } relapse)

@@ -150,7 +150,7 @@ internal sealed partial class RepairWorkers(
         }
     }
 
-    /// <summary>A rejoin that is under way comes to its end, and the outdated view prevents each further step.</summary>
+    /// <summary>A rejoin that is under way comes to its end. The gate prevents each further step.</summary>
     void StepRemoved(RepairWorker worker, ClusterSnapshot last, CancellationToken stop)
     {
         try
