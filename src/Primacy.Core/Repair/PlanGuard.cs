@@ -38,7 +38,7 @@ internal sealed class PlanGuard(
     /// Checks with the newest poll: an action needs time to prepare, and the process may have been frozen since.
     /// </summary>
     public string? FindCurrentObjection() =>
-        FindGeneralObjection() ?? (context.IsViewOutdated ? NotChecked : FindChange());
+        FindGeneralObjection() ?? (context.IsViewOutdated ? NotChecked : FindVeto() ?? FindChange());
 
     /// <summary>Checks the configuration, the lease, the earlier steps and the recording.</summary>
     public string? FindGeneralObjection() =>

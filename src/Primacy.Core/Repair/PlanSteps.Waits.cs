@@ -33,7 +33,7 @@ internal sealed partial class PlanSteps
     /// <param name="reason">The reason why the result would not last; null if it would.</param>
     void ApplyWait(string? reason)
     {
-        var objection = Guard.FindVeto() ?? Guard.FindCurrentObjection();
+        var objection = Guard.FindCurrentObjection();
         if (Run.Step.Kind is PlanStepKind.Rejoin)
             ApplyWaitOfRejoin(reason, objection);
         else if (reason is null)

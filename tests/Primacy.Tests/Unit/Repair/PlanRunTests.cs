@@ -73,6 +73,17 @@ public sealed class PlanRunTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Run_IsVetoedWhileItsFenceIsPrepared_Stops()
+    {
+        _fence.WhenFenced = Veto;
+        _fence.Fence = order => Task.FromResult(order.Objection());
+
+        var ended = await WaitForEndAsync(await ApproveAsync());
+
+        Assert.Contains("nothing was changed: anna vetoed it.", ended.Outcome, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Run_ObservationExpiresBeforeFence_Stops()
     {
         await _services.DisposeAsync();
