@@ -127,9 +127,12 @@ internal sealed record RepairRun
             ? $"at step {number + 1}, {step.Title}: it is unknown whether it was completed. The action was: "
                 + step.Action.TrimEnd('.')
             : $"after step {done} of {Steps.Count}: no step was in progress";
+        var next = IsAutomatic
+            ? $"If {Loser} still runs as a primary, Primacy tries again with a new plan. Otherwise check its state."
+            : "It is not resumed: check the current state and request a new plan.";
         var outcome = IsVerifying
             ? "Interrupted while it waited for the result; all steps before were carried out. Check the current state."
-            : $"Interrupted {where}. It is not resumed: check the current state and request a new plan.";
+            : $"Interrupted {where}. {next}";
         return AsEnded(RepairRunState.Interrupted, now, outcome + RemainingEffects);
     }
 

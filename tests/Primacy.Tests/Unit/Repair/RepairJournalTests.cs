@@ -110,6 +110,20 @@ public sealed class RepairJournalTests : IDisposable
         Assert.Equal((RepairRunState.Interrupted, JournaledSplitBrain.Start), (found.State, found.EndedAt));
     }
 
+    [Fact]
+    public void AsInterrupted_AutomaticRun_AnnouncesTheNextAttemptAsThePlanDoes()
+    {
+        var run = (Run("x") with { Actor = RepairRun.Automation }).AsInterrupted(JournaledSplitBrain.Start);
+        RepairContext context = new(RepairMode.Protect, new())
+        {
+            Incident = run.Incident,
+            LastRun = AutomaticRun.Of(run, []),
+        };
+
+        Assert.NotNull(PlanRetry.FindTime(context));
+        Assert.Contains("Primacy tries again", run.Outcome, StringComparison.Ordinal);
+    }
+
     /// <summary>The columns are those of every release, and the words of the outcome decide nothing.</summary>
     [Theory]
     [InlineData("verify", "A newer plan was approved. a does not stream.", "orders", 59, false)]
