@@ -70,8 +70,11 @@ internal sealed partial class RepairStateMachine
                 Authority = RepairAuthority.Approval,
                 Repeats = ended.Approval,
             };
-            _pending.Add(effect);
-            _effects.Add(effect);
+            if (!RepairGate.Check(effect, Context, View).Any())
+            {
+                _pending.Add(effect);
+                _effects.Add(effect);
+            }
         }
         return ended with { Delay = new("", _now) };
     }

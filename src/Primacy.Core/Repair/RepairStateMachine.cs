@@ -43,7 +43,7 @@ internal sealed partial class RepairStateMachine
     RepairContext Context => _inputs.Context;
 
     public static RepairStep Step(RepairState state, RepairInputs inputs, DateTimeOffset now) =>
-        new RepairStateMachine(state, inputs, now).Step();
+        RepairInvariants.Assert(new RepairStateMachine(state, inputs, now).Step(), inputs);
 
     /// <summary>
     /// Checks for a fence, a recent promotion, or a router that has missed one, may serve no client or waits for a
