@@ -10,6 +10,9 @@ namespace Primacy.Saving;
 /// </summary>
 internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
 {
+    /// <summary>The spare recordings that a cluster keeps, so that frequent failovers do not fill the budget.</summary>
+    const int SpareMax = 3;
+
     IReadOnlyList<Loss> Losses => field ??= facts.Ledger.Losses;
 
     ClusterView View => facts.View;
@@ -21,6 +24,8 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
             return null;
         if (recording.State is RecordingState.Streaming)
             return IsContinued(recording) && !state.Unclosed.Contains(recording.Wal.Path) ? null : RecordingStep.Close;
+        if (IsSurplus(recording))
+            return RecordingStep.Delete;
         if (recording.FindWriter(View, Losses) is { } writer)
             return DecideForWriter(recording, writer);
         if (recording.Wal.LastCommit is null)
@@ -35,6 +40,13 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
 
     static RecordingStep? MarkSpare(StoredRecording recording) =>
         recording.State is RecordingState.Spare ? null : RecordingStep.MarkSpare;
+
+    /// <summary>An open loss may still need any WAL, for the page images of its rows.</summary>
+    bool IsSurplus(StoredRecording recording) =>
+        recording.State is RecordingState.Spare
+        && state.Recordings.Count(one => one.State is RecordingState.Spare && one.Wal.At > recording.Wal.At) >= SpareMax
+        && facts.Branches is { Undisputed: not null, WaitingSince: null }
+        && Losses.All(one => one.Outcome is not null);
 
     /// <summary>Checks whether WAL of its branch is still being streamed, into it or into a later recording.</summary>
     bool IsContinued(StoredRecording recording)
@@ -79,15 +91,7 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
             && !RevertJobs.AwaitsVerification(state, View, facts.Branches);
         if (isViewOutdated || !isSettled || CopyPolicy.IsNeeded([recording.Wal], Losses))
             return null;
-        // A split's recording holds the primary's side of a loss, so it waits until no loss is open.
-        if (!recording.IsPrecaution)
-            return
-                recording.State is RecordingState.Spare
-                && state.FindWal(writer) is { IsReplicated: true }
-                && Losses.All(one => one.Outcome is not null)
-                ? RecordingStep.Delete
-                : MarkSpare(recording);
-        if (!facts.Policy.RecordsUnreplicatedWal || View.Members.Count == 1)
+        if (!recording.IsPrecaution || !facts.Policy.RecordsUnreplicatedWal || View.Members.Count == 1)
             return MarkSpare(recording);
         return state.FindWal(writer) switch
         {

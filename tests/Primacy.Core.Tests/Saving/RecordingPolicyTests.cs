@@ -32,22 +32,24 @@ public sealed class RecordingPolicyTests
         Assert.Equal(step, $"{policy.Decide(recording)}");
     }
 
-    [Theory]
-    [InlineData("0/5900", "Delete")]
-    [InlineData("0/5400", "")]
-    public void SpareRecordingOfASplit_ServerHasRemainedThePrimary_GoesOnceAllHaveItsWal(string received, string step)
+    [Fact]
+    public void SpareRecordings_WithoutAnOpenLoss_OnlyTheThreeNewestStay()
     {
         var cluster = new PolledLedger();
-        cluster.Poll("a primary tl=1 lsn=0/5900", $"b standby of=a lsn={received}", "c standby of=a lsn=0/5900");
+        cluster.Poll("a primary tl=1 lsn=0/5400", "b standby of=a", "c standby of=a");
         cluster.Poll("a primary tl=1 lsn=0/5900", "b refused", "c refused");
         var view = cluster.View;
         var facts = new SavingFacts(view, cluster.Branches, cluster.Ledger, new(true, true, true, false), default);
-        var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", default) { System = view.System, To = new(0x5800) };
-        var recording = new StoredRecording(wal, RecordingState.Spare, view.Primaries[0].State!.StartedAt);
+        EquatableArray<StoredRecording> recordings =
+        [
+            .. from age in Enumerable.Range(0, 5)
+            let wal = new SavedCopy(CopyKind.Wal, new("a"), $"{age}", view.At.AddHours(-age)) { System = view.System }
+            select new StoredRecording(wal, RecordingState.Spare, view.Primaries[0].State!.StartedAt),
+        ];
 
-        var policy = new RecordingPolicy(SavingStateMachine.Step(SavingState.Initial, facts).State, facts);
+        var policy = new RecordingPolicy(SavingState.Initial with { Recordings = recordings }, facts);
 
-        Assert.Equal(step, $"{policy.Decide(recording)}");
+        Assert.Equal([null, null, null, RecordingStep.Delete, RecordingStep.Delete], recordings.Select(policy.Decide));
     }
 
     [Theory]
