@@ -340,6 +340,20 @@ public sealed class WriteAddressTests
         Assert.StartsWith("New sessions fail at vip:5432", Page.Summary, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void SecondAddress_FailsOnlyForAMoment_IsNotNamed()
+    {
+        _reports = [new("pooler:6432", AddressOrigin.Configured), .. _reports];
+        Pass(10, "a");
+        _target = index => index == 0 ? "a" : Refused;
+        Pass(8);
+
+        Pass(4, Refused);
+
+        Assert.StartsWith("Clients cannot write through vip:5432", Page.Summary, StringComparison.Ordinal);
+        Assert.DoesNotContain("pooler:6432", Page.Summary, StringComparison.Ordinal);
+    }
+
     /// <summary>A postmaster hangs: only the connections that a pooler has already still work.</summary>
     [Fact]
     public void TwoAddresses_FailBesideWrites_PageWithinTwelveSeconds_WithoutAClaimAboutThePoolersClients()

@@ -93,9 +93,11 @@ internal static class AddressFaults
         bool isWritten
     )
     {
-        var (first, link) = (broken[0], ManagerDisagreements.Find(view).FirstOrDefault());
+        var link = ManagerDisagreements.Find(view).FirstOrDefault();
         if (link is null && FindSilentStandbys(view, broken) is [_, ..] silent)
-            return DescribeWaitingPgpool(first, primary, silent);
+            return DescribeWaitingPgpool(broken[0], primary, silent);
+        broken = SelectLasting(view, broken);
+        var first = broken[0];
         var (opening, sequel, state) = areWritesSeen
             ? ("New sessions fail at", "They also fail at", "has had writes since, on open sessions or by another way")
             : ("Clients cannot write through", "Neither can they through", "accepts writes");
@@ -123,6 +125,22 @@ internal static class AddressFaults
                 .. link is null ? [] : (Cause[])[new(CauseCode.Misrouted, [link.Instance ?? primary.Id])],
             ],
         };
+    }
+
+    /// <summary>
+    /// Returns the address that has failed longest, and those that have failed for more than a moment. One login shows
+    /// little: a pooler may have followed a promotion since.
+    /// </summary>
+    static AddressStatus[] SelectLasting(ClusterView view, AddressStatus[] broken)
+    {
+        var oldest = broken.MinBy(one => one.Report.FailingSince ?? view.At)!;
+        return Array.FindAll(
+            broken,
+            one =>
+                one == oldest
+                || view.At - one.Report.FailingSince >= Delays.LoginTimeout
+                || (one.Member is { } member && member == oldest.Member)
+        );
     }
 
     /// <summary>Adds the finding about a broken address to the page that covers its alert.</summary>
