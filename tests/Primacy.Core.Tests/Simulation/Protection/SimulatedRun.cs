@@ -76,7 +76,7 @@ sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? 
         loser.IsFenceChosen |= !run.Record.IsAutomatic;
         if (IsOpen(loser))
             return new(false, "Its WAL advances.");
-        worker.ReportFence(new(loser.Name));
+        worker.ReportFence(run);
         return Done with { StoppedAt = new(loser.Lsn) };
     }
 

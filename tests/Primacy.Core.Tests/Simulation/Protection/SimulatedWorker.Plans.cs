@@ -51,7 +51,13 @@ sealed partial class SimulatedWorker
     public RepairPlan WithCurrentPods(RepairPlan plan) =>
         PlanValidator.WithCurrentPods(plan, _newest!.View, _newest.Assessment);
 
-    public void ReportFence(InstanceId fenced) => Watcher.Report(new(fenced, _clock.Now));
+    /// <summary>The service notifies the receivers of the fence of a plan, too.</summary>
+    public void ReportFence(PlanRun run)
+    {
+        var loser = run.Record.Loser;
+        Watcher.Report(new(new(loser), _clock.Now));
+        Notify(new("repair.step", $"{loser} is fenced.", "Wait for the repair", RepairPhase.Fenced, loser), _newest!);
+    }
 
     bool Start(RepairPlan plan, PlanApproval approval)
     {

@@ -156,7 +156,7 @@ sealed partial class SimulatedWorker : IWatchObserver
         {
             Cluster.Trace($"{Service.Name}: {entry.Text}");
             if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
-                ReportFence(new(fenced));
+                Watcher.Report(new(new(fenced), _clock.Now));
             Notify(entry, step);
         }
         _checks.CheckStep(_state, entries, effects);
