@@ -16,6 +16,9 @@ internal static class ClientSessions
         {Writers} AND starts_with(current_setting('synchronous_standby_names'), '{Topology.FenceSettings.Mark}')
         """;
 
+    /// <summary>A setting of the fence's session, with the time of its last reload.</summary>
+    const string ReloadedAt = "primacy.reloaded_at";
+
     /// <summary>Ends open transactions and waiting commits, and makes clients look for the primary again.</summary>
     public static Task EndAllAsync(PostgresConnection session, DatabaseAccess access) =>
         session.QueryAsync($"SELECT count({access.TerminateCall}) {All}");
@@ -29,7 +32,33 @@ internal static class ClientSessions
     /// the two would get the new settings, so there is no round trip there.
     /// </summary>
     public static string EndAllButReadersAndReload(DatabaseAccess access, IPAddress[] from) =>
-        $"SELECT count({access.TerminateCall}), pg_reload_conf() {AllButReaders(from)}";
+        $"""
+            SELECT count({access.TerminateCall}), pg_reload_conf(),
+                   set_config('{ReloadedAt}', extract(epoch FROM clock_timestamp())::text, false)
+            {AllButReaders(from)}
+            """;
+
+    /// <summary>
+    /// Returns a statement that ends each such session as soon as it has logged in, until some time after
+    /// <see cref="EndAllButReadersAndReload"/>. It does nothing if that has failed.
+    /// </summary>
+    /// <remarks>
+    /// A session has no state during its login, or "starting" from PostgreSQL 18 on. It is not ended then, because
+    /// PgBouncer would not connect again for 15 s. The count limits the loop if the server's clock is set back.
+    /// </remarks>
+    public static string EndNewUntil(DatabaseAccess access, IPAddress[] from, int milliseconds) =>
+        $"""
+            DO $$
+            DECLARE deadline float8 := nullif(current_setting('{ReloadedAt}', true), '')::float8 + {milliseconds} / 1000.0;
+            BEGIN
+                FOR i IN 1..{milliseconds} LOOP
+                    EXIT WHEN (extract(epoch FROM clock_timestamp()) < deadline) IS NOT TRUE;
+                    PERFORM pg_stat_clear_snapshot();
+                    PERFORM {access.TerminateCall} {AllButReaders(from)} AND state <> 'starting';
+                    PERFORM pg_sleep(0.001);
+                END LOOP;
+            END $$
+            """;
 
     public static Task EndFromAsync(PostgresConnection session, DatabaseAccess access, IPAddress client) =>
         session.QueryAsync(

@@ -119,7 +119,15 @@ internal sealed class FenceAttempt(
     async Task<string?> TrySetAsync(IPAddress[] spared)
     {
         var reload = MoveRouter is null
-            ? new Reload(ClientSessions.EndAllButReadersAndReload(access, spared), () => _hasEndedSessions = true)
+            ? new Reload(
+                ClientSessions.EndAllButReadersAndReload(access, spared),
+                () => _hasEndedSessions = true,
+                // With a bypass, nothing may delay the closing of the databases.
+                access.Bypass
+                    is null
+                    ? EndLateLogins(spared)
+                    : []
+            )
             : null;
         try
         {
@@ -133,6 +141,17 @@ internal sealed class FenceAttempt(
             return rejected.MessageText;
         }
     }
+
+    /// <summary>
+    /// Returns the statements that end sessions whose login was in progress at the reload, and which would report the
+    /// change after their first statement. The mark in the WAL comes early, because a merge applies earlier commits.
+    /// </summary>
+    string[] EndLateLogins(IPAddress[] spared) =>
+        [
+            ClientSessions.EndNewUntil(access, spared, milliseconds: 5),
+            SettingsFence.MarkIfSetSql,
+            ClientSessions.EndNewUntil(access, spared, milliseconds: 100),
+        ];
 
     async Task<FenceResult> CloseAllAsync()
     {

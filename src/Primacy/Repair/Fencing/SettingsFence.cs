@@ -22,6 +22,11 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
               FROM pg_settings WHERE name IN ('default_transaction_read_only', 'synchronous_standby_names')) AS s
         """;
 
+    /// <summary>Writes the mark of <see cref="MarkAsync"/> if the fence is already in effect.</summary>
+    public static string MarkIfSetSql =>
+        $"{FenceMessage.ToSql(isSet: true)} "
+        + $"AND starts_with(current_setting('synchronous_standby_names'), '{FenceSettings.Mark}')";
+
     /// <summary>Returns the values that a fence replaces, or that a present fence or hold has replaced.</summary>
     public static async Task<FenceSettings> ReadFormerAsync(PostgresConnection session)
     {

@@ -23,8 +23,11 @@ internal sealed class StandbyNamesSetting(PostgresConnection session, TimeProvid
         Reload? reload = null
     )
     {
-        await session.QueryAfterAsync([.. statements], reload?.Sql ?? "SELECT pg_reload_conf()");
-        reload?.OnDone();
+        var reloading = ReloadAsync([.. statements], reload);
+        // A WAL sender gets the statements one by one, so others would overtake the reload.
+        if (session.IsWalSender)
+            await reloading;
+        await QueryQueue.WhenAllAsync([reloading, .. (reload?.Following ?? []).Select(TryAsync)]);
         for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
         {
             if (isChanged(await ReadAsync(session)))
@@ -33,8 +36,25 @@ internal sealed class StandbyNamesSetting(PostgresConnection session, TimeProvid
         }
         return false;
     }
+
+    async Task ReloadAsync(string[] statements, Reload? reload)
+    {
+        await session.QueryAfterAsync(statements, reload?.Sql ?? "SELECT pg_reload_conf()");
+        reload?.OnDone();
+    }
+
+    async Task TryAsync(string sql)
+    {
+        try
+        {
+            await session.QueryAsync(sql);
+        }
+        // A site that has revoked a function or PL/pgSQL is fenced nevertheless.
+        catch (ServerErrorException error) when (error.Severity is "ERROR") { }
+    }
 }
 
 /// <summary>A query that does more than reload the configuration.</summary>
 /// <param name="OnDone">Called as soon as the server has run it.</param>
-internal sealed record Reload(string Sql, Action OnDone);
+/// <param name="Following">Optional statements that follow it without a round trip, even if it fails.</param>
+internal sealed record Reload(string Sql, Action OnDone, IReadOnlyList<string> Following);
