@@ -19,6 +19,9 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
     /// <summary>The time at which the first write was seen while an address fails; null without one.</summary>
     public DateTimeOffset? WitnessedAt { get; init; }
 
+    /// <summary>The poolers that make Primacy wait, with the last time at which they ran a transaction.</summary>
+    EquatableArray<(string Host, DateTimeOffset At)> ActiveHosts { get; init; }
+
     public static PrimaryWrites? Update(PrimaryWrites? known, ClusterView view)
     {
         if (
@@ -36,6 +39,12 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
             Count = count,
             At = at,
             WrittenAfter = writtenAfter,
+            ActiveHosts =
+            [
+                .. ListActivePoolers(view, primary)
+                    .Select(host => (Host: host, At: at))
+                    .UnionBy(known.ActiveHosts.Where(one => at - one.At < Delays.Address), one => one.Host),
+            ],
             WitnessedAt =
                 known.WitnessedAt > failingSince ? known.WitnessedAt
                 : writtenAfter > failingSince ? at
@@ -48,6 +57,7 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
         {
             WrittenAfter = WrittenAfter + step,
             WitnessedAt = WitnessedAt + step,
+            ActiveHosts = [.. ActiveHosts.Select(one => (one.Host, one.At + step))],
         };
 
     /// <summary>Limits the finding about a failing address to what both witnesses show.</summary>
@@ -66,7 +76,7 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
         var wasBusy = incident?.Verdict.Has(CauseCode.PoolerBusy) is true;
         var finding = WritesBlocked.Describe(
             view,
-            AddressFaults.DescribeBesideWrites(view, primary, isWritten, wasBusy)
+            AddressFaults.DescribeBesideWrites(view, primary, isWritten, one => IsBusy(one, primary) ?? wasBusy)
         );
         var age = view.At - (incident?.Since ?? FailingSince(view));
         var isWarning = finding.Has(CauseCode.PoolerBusy) || (isWritten && !HasOtherWay(view) && age < Delays.Settling);
@@ -92,6 +102,24 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
             ? WrittenAfter
             : null;
     }
+
+    /// <summary>
+    /// A pooler that is paused or full of stuck sessions makes statements wait, too, but runs none on the primary. The
+    /// end of its load shows before Primacy's next login, so that has to last. Returns null if its host is unknown.
+    /// </summary>
+    bool? IsBusy(AddressStatus pooler, Member primary) =>
+        pooler.Report.LastPrimary?.ClientHost is { } host
+            ? IsActive(host, primary) || ActiveHosts.Any(one => one.Host == host)
+            : null;
+
+    static bool IsActive(string host, Member primary) => primary.State!.Usage?.ActiveHosts.Contains(host) is true;
+
+    static IEnumerable<string> ListActivePoolers(ClusterView view, Member primary) =>
+        view
+            .Evidence.Addresses.Where(one => one.IsQueued)
+            .Select(one => one.LastPrimary?.ClientHost)
+            .OfType<string>()
+            .Where(host => IsActive(host, primary));
 
     static DateTimeOffset? FailingSince(ClusterView view) =>
         view.Evidence.Addresses.Where(one => one.HasWorked).Max(one => one.FailingSince);

@@ -368,6 +368,18 @@ public sealed class WriteAddressTests
         Assert.Matches("^New sessions fail at vip:5432.* The pooler at pooler:6432 has no server for", Page.Summary);
     }
 
+    [Fact]
+    public void BusyPooler_LosesItsLoadBeforeTheNextLogin_DoesNotPage()
+    {
+        Pass(10, "a", $"{Writing} from=pooler");
+        Pass(70, Queued);
+
+        Pass(4, Queued, $"{Writing} from=batch");
+        Pass(10, "a");
+
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+    }
+
     [Theory]
     [InlineData("pooler,batch", false)]
     [InlineData("batch", true)]

@@ -74,12 +74,17 @@ internal static class AddressFaults
 
     /// <summary>Describes the broken addresses if the primary has been written to since they began to fail.</summary>
     /// <param name="isWritten">True if that still goes on.</param>
-    /// <param name="wasBusy">True if the pooler was found busy, as before a restart of Primacy.</param>
-    public static Blockage DescribeBesideWrites(ClusterView view, Member primary, bool isWritten, bool wasBusy)
+    /// <param name="isBusy">Checks whether a pooler that makes Primacy's statement wait serves its clients.</param>
+    public static Blockage DescribeBesideWrites(
+        ClusterView view,
+        Member primary,
+        bool isWritten,
+        Func<AddressStatus, bool> isBusy
+    )
     {
         var broken = FindBroken(view);
         var fault =
-            isWritten && broken.All(one => IsBusyPooler(view, one, primary) ?? wasBusy)
+            isWritten && broken.All(one => one.Report.IsQueued && !IsPgpool(view, one) && isBusy(one))
                 ? DescribeBusyPooler(broken[0], primary)
                 : Describe(view, primary, broken, areWritesSeen: true, isWritten);
         return fault with { FurtherCauses = [.. fault.FurtherCauses, new(CauseCode.WritesContinue, [primary.Id])] };
@@ -162,16 +167,6 @@ internal static class AddressFaults
     public static bool IsPgpool(ClusterView view, AddressStatus address) =>
         address.Report.Origin is AddressOrigin.Pgpool
         || view.Evidence.ManagerReports.Any(one => one.IsRouter && one.Source == address.Report.Address);
-
-    /// <summary>
-    /// A pooler that is paused or full of stuck sessions makes statements wait, too, but runs none on the primary.
-    /// Returns null if its host is unknown.
-    /// </summary>
-    static bool? IsBusyPooler(ClusterView view, AddressStatus address, Member primary) =>
-        !address.Report.IsQueued || IsPgpool(view, address) ? false
-        : address.Report.LastPrimary?.ClientHost is { } pooler
-            ? primary.State!.Usage?.ActiveHosts.Contains(pooler) is true
-        : null;
 
     /// <summary>PgBouncer closes only idle connections to make room for another role.</summary>
     static Blockage DescribeBusyPooler(AddressStatus pooler, Member primary)
