@@ -21,7 +21,10 @@ internal sealed class PlanGuard(
 
     public string NotChecked => $"{view.Cluster} was not checked for {inputs.Timeouts.Observation.TotalSeconds:F0} s.";
 
-    /// <summary>Asks whoever has approved the plan. A veto still counts after its incident has ended.</summary>
+    /// <summary>
+    /// Checks whether the approval still holds. That of automation also ends with a maintenance window, or a split of
+    /// another cluster. A veto still counts after its incident has ended.
+    /// </summary>
     public string? FindVeto()
     {
         var veto = context.LastVeto?.Incident == Plan.Case.Incident ? context.LastVeto : null;

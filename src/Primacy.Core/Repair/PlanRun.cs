@@ -24,7 +24,7 @@ internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun
     public PlanDelay? Delay { get; init; }
 
     /// <summary>The reason why its pending effect has to end; null if it may go on.</summary>
-    public string? Abortion { get; init; }
+    public string? AbortReason { get; init; }
 
     /// <summary>The position at which the last fence has blocked writes; null if there is none.</summary>
     public Lsn? StoppedAt { get; init; }
@@ -105,7 +105,7 @@ internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun
             : this;
 }
 
-/// <summary>The stages of a step, in their order. One that changes no server goes from the first to Acting.</summary>
+/// <summary>The stages of a step, in their order. One that changes no server skips Counting and Checking.</summary>
 internal enum PlanStage
 {
     /// <summary>A step that restarts the loser waits until that would return as a standby.</summary>
@@ -141,11 +141,11 @@ internal abstract record PlanEffect
     PlanEffect() { }
 
     /// <summary>Fails with the reason why a rejoin would not last at the moment. It changes nothing.</summary>
-    public sealed record TryRejoin(PlanStep Rejoin) : PlanEffect;
+    public sealed record CheckRejoin(PlanStep Rejoin) : PlanEffect;
 
     /// <summary>Fails with the reason why clients can write again behind some fences. It changes nothing.</summary>
     /// <param name="Methods">The names of the fences.</param>
-    public sealed record TryFences(EquatableArray<string> Methods) : PlanEffect;
+    public sealed record CheckFences(EquatableArray<string> Methods) : PlanEffect;
 
     /// <summary>Carries out the current step, other than the last one.</summary>
     /// <param name="Lost">The client transactions of the loser; null unless they are counted for this step.</param>

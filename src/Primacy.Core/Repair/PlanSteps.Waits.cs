@@ -13,7 +13,7 @@ internal sealed partial class PlanSteps
         if (Run.Pending is not null || now - Run.Delay?.At < Timeouts.Retry)
             return;
         if (FindRejoinToAwait() is { } rejoin)
-            Begin(new PlanEffect.TryRejoin(rejoin));
+            Begin(new PlanEffect.CheckRejoin(rejoin));
         else
             Enter(PlanStage.Queued);
     }

@@ -88,7 +88,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
 
     void Apply(PlanEffect effect, PlanEffectResult result)
     {
-        if (effect is PlanEffect.TryRejoin)
+        if (effect is PlanEffect.CheckRejoin)
             ApplyWait(result.IsDone ? null : result.Outcome);
         else if (Run.Step.Kind is PlanStepKind.Verify)
             ApplyToVerification(effect, result);
@@ -125,7 +125,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Refuse(objection);
         // Clients that got in again may have written more than was recorded and counted.
         else if (Record.FenceMethods is [.., var last])
-            Begin(new PlanEffect.TryFences([last]));
+            Begin(new PlanEffect.CheckFences([last]));
         else
             BeginStep();
     }
@@ -161,11 +161,11 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     void Rejoin()
     {
         if (PlanValidator.FindRelapse(Plan, View) is { } relapse)
-            Run = Run with { Abortion = $"{relapse} Request a new plan." };
+            Run = Run with { AbortReason = $"{relapse} Request a new plan." };
         if (Run.Pending is not null)
             return;
-        if (Run.Abortion is { } abortion)
-            Finish(new(false, abortion));
+        if (Run.AbortReason is { } reason)
+            Finish(new(false, reason));
         else if (Run.Delay is not { } failure)
             Begin(new PlanEffect.CarryOut());
         else if (now - failure.At < Timeouts.Retry + ((failure.At - Run.Since) / PausesPerAge))
@@ -180,8 +180,8 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         if (result.IsDone && Run.Step.Kind is PlanStepKind.Fence)
             Run = Run with { StoppedAt = result.StoppedAt, Plan = result.Plan ?? Plan };
-        if (Run.Abortion is { } abortion)
-            Finish(new(false, abortion));
+        if (Run.AbortReason is { } reason)
+            Finish(new(false, reason));
         else if (Run.Step.Kind is PlanStepKind.Rejoin && result.IsPassing && Elapsed < RejoinTimeout)
             RepeatRejoin(result.Outcome);
         else
@@ -226,17 +226,17 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             View[Plan.Case.Loser.Instance]?.State is { Role: ServerRole.Primary }
             && (now - (verification.FencesHeldAt ?? Run.Since)).Duration() >= Timeouts.BreachCheck
         )
-            Begin(new PlanEffect.TryFences(Record.FenceMethods));
+            Begin(new PlanEffect.CheckFences(Record.FenceMethods));
     }
 
     void ApplyToVerification(PlanEffect effect, PlanEffectResult result)
     {
         switch (effect, result.IsDone)
         {
-            case (PlanEffect.TryFences, true):
+            case (PlanEffect.CheckFences, true):
                 Run = Run with { Verification = Run.Verification with { FencesHeldAt = now } };
                 break;
-            case (PlanEffect.TryFences, false):
+            case (PlanEffect.CheckFences, false):
                 Finish(new(false, $"{result.Outcome} Request a new plan."));
                 break;
             case (_, true):
@@ -294,7 +294,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Since = now,
             Pending = null,
             Delay = null,
-            Abortion = null,
+            AbortReason = null,
         };
 
     void Begin(PlanEffect effect) => (Run, Effect) = (Run with { Pending = effect }, effect);

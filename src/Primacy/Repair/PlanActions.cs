@@ -55,10 +55,10 @@ internal sealed class PlanActions(
         {
             return effect switch
             {
-                PlanEffect.TryRejoin(var rejoin) => PlanEffectResult.Of(
+                PlanEffect.CheckRejoin(var rejoin) => PlanEffectResult.Of(
                     await tools.RejoinerOf(rejoin).FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, end.Token)
                 ),
-                PlanEffect.TryFences(var methods) => PlanEffectResult.Of(await FindBreachAsync(methods, end.Token)),
+                PlanEffect.CheckFences(var methods) => PlanEffectResult.Of(await FindBreachAsync(methods, end.Token)),
                 PlanEffect.CarryOut(var lost) => await CarryOutAsync(run.Step, lost, end.Token),
                 PlanEffect.RestoreRouters(var isContinued) => await RestoreRoutersAsync(isContinued, end.Token),
                 _ => throw new System.Diagnostics.UnreachableException(),

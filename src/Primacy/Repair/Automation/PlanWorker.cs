@@ -38,7 +38,7 @@ internal sealed class PlanWorker(
             _effect = null;
         if (run is not { Stage: not PlanStage.Ended } || run.Record.Id != _active?.Run.Id)
             Close();
-        if (run?.Abortion is not null)
+        if (run?.AbortReason is not null)
             _active?.Cancellation.Cancel();
         if (run is not null && step.PlanEffect is { } effect)
             Begin(run, effect, snapshot, stop);

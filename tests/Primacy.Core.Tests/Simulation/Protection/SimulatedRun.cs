@@ -17,8 +17,8 @@ sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? 
         var loser = Cluster[run.Plan.Case.Loser.Instance];
         return effect switch
         {
-            PlanEffect.TryRejoin => PlanEffectResult.Of(Cluster.Episode.IsPartitioned ? "It is cut off." : null),
-            PlanEffect.TryFences(var methods) => PlanEffectResult.Of(
+            PlanEffect.CheckRejoin => PlanEffectResult.Of(Cluster.Episode.IsPartitioned ? "It is cut off." : null),
+            PlanEffect.CheckFences(var methods) => PlanEffectResult.Of(
                 methods.Contains("sql") && IsOpen(loser) && IsSamePostmaster(run, loser) ? "Clients can write." : null
             ),
             PlanEffect.RestoreRouters => RestoreRouters(run),

@@ -116,7 +116,7 @@ sealed partial class SimulatedWorker
         var generation = _generation;
         if (!ReferenceEquals(_state.Run?.Pending, effect) || IsKilledAt(isDone: false))
             return;
-        var result = _state.Run.Abortion is null ? _effects!.Apply(run, effect) : new(false);
+        var result = _state.Run.AbortReason is null ? _effects!.Apply(run, effect) : new(false);
         if (IsKilledAt(isDone: true))
             return;
         _plan = _plan with { Result = result };
