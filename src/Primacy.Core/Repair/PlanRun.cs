@@ -7,6 +7,9 @@ namespace Primacy.Repair;
 /// <param name="Record">The part that the journal has.</param>
 internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun Record)
 {
+    /// <summary>A worker takes a step at least every second.</summary>
+    static TimeSpan StepGapMax => TimeSpan.FromSeconds(2.5);
+
     /// <summary>The index of the current step.</summary>
     public int Index { get; init; }
 
@@ -30,6 +33,11 @@ internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun
     public Lsn? StoppedAt { get; init; }
 
     public PlanVerification Verification { get; init; } = new();
+
+    /// <summary>The last search for another plan that its approval covers; null before the first one.</summary>
+    public DateTimeOffset? RepeatedAt { get; init; }
+
+    DateTimeOffset SteppedAt { get; init; } = Record.StartedAt;
 
     /// <summary>Returns a plan that was just approved.</summary>
     /// <param name="last">The cluster's run before it; null if there was none.</param>
@@ -80,6 +88,7 @@ internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun
                 Index = plan.Steps.Count - 1,
                 Stage = PlanStage.Acting,
                 Since = now,
+                SteppedAt = now,
             }
             : null;
 
@@ -94,15 +103,21 @@ internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun
             server == Plan.Case.Loser.Instance || (server == Plan.Case.Keep.Instance && Step.Kind is PlanStepKind.Fence)
         );
 
-    /// <summary>Corrects times that are in the future because the clock was set back.</summary>
-    public PlanRun ClampTo(DateTimeOffset now) =>
-        Since > now || Delay?.At > now
-            ? this with
-            {
-                Since = now,
-                Delay = Delay is null ? null : Delay with { At = now },
-            }
-            : this;
+    /// <summary>
+    /// Returns the run at its next step. Neither a change of the clock nor a pause of Primacy counts as waiting.
+    /// </summary>
+    public PlanRun At(DateTimeOffset now)
+    {
+        var gap = now - SteppedAt;
+        var skipped = gap - new TimeSpan(Math.Clamp(gap.Ticks, 0, StepGapMax.Ticks));
+        return this with
+        {
+            SteppedAt = now,
+            Since = Since + skipped,
+            RepeatedAt = RepeatedAt + skipped,
+            Delay = Delay is null ? null : Delay with { At = Delay.At + skipped },
+        };
+    }
 }
 
 /// <summary>The stages of a step, in their order. One that changes no server skips Counting and Checking.</summary>
@@ -197,8 +212,18 @@ internal sealed record PlanInputs
 
 /// <summary>The state of the recording that a run has started.</summary>
 /// <param name="Fault">The reason why it has failed, as a sentence; null if it has not.</param>
-/// <param name="Describe">Returns its place and its end, in sentences with a leading space.</param>
-internal sealed record PlanRecording(string? Fault, Func<string> Describe);
+/// <param name="Summary">Its place and its end, in sentences with a leading space.</param>
+internal sealed record PlanRecording(string? Fault, string Summary);
+
+/// <summary>The result of a step of a run.</summary>
+/// <param name="Records">Its new states. If one cannot be written down, that run ends without its effect.</param>
+/// <param name="Effect">The effect that begins; null if none does.</param>
+internal sealed record RunStep(
+    PlanRun? Run,
+    EquatableArray<RunEntry> Records,
+    EquatableArray<RepairLogEntry> Entries,
+    PlanEffect? Effect
+);
 
 /// <summary>A new state of a run, with its entry in the audit log.</summary>
 /// <param name="Action">The name of the entry, such as "repair.step".</param>

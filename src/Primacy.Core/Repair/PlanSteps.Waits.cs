@@ -65,7 +65,7 @@ internal sealed partial class PlanSteps
     void Wait(string reason, TimeSpan objectedFor)
     {
         if (reason != Run.Delay?.Reason)
-            Records.Add(new(Record, "repair.step", $"{StepName}, waits: {reason}"));
+            _records.Add(new(Record, "repair.step", $"{StepName}, waits: {reason}"));
         Run = Run with { Delay = new(reason, now) { ObjectedFor = objectedFor } };
     }
 }

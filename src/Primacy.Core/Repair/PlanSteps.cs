@@ -15,15 +15,11 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     /// <summary>The pause between two attempts to rejoin grows by this part of the time since the first one.</summary>
     const int PausesPerAge = 10;
 
-    public PlanRun Run { get; private set; } = run.ClampTo(now);
+    readonly List<RunEntry> _records = [];
+    readonly List<RepairLogEntry> _entries = [];
+    PlanEffect? _effect;
 
-    /// <summary>The states of the run that have to be written down before its effect begins.</summary>
-    public List<RunEntry> Records { get; } = [];
-
-    public List<RepairLogEntry> Entries { get; } = [];
-
-    /// <summary>The effect that begins; null if none does.</summary>
-    public PlanEffect? Effect { get; private set; }
+    PlanRun Run { get; set; } = run.At(now);
 
     RepairPlan Plan => Run.Plan;
 
@@ -40,7 +36,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     string StepName => $"step {Run.Index + 1}, {Record.Steps[Run.Index].Title}";
 
     /// <param name="changing">The servers whose fence another effect is changing.</param>
-    public void Advance(IReadOnlyCollection<InstanceId> changing)
+    public RunStep Advance(IReadOnlyCollection<InstanceId> changing)
     {
         if ((Run.Pending, inputs.Plan.Result) is ({ } effect, { } result))
         {
@@ -52,13 +48,15 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             before = (Run.Index, Run.Stage);
             Continue(changing);
         }
+        return new(Run, [.. _records], [.. _entries], _effect);
     }
 
     /// <summary>Ends the wait for the result, because a newer plan is carried out.</summary>
-    public void GiveWay()
+    public EquatableArray<RunEntry> GiveWay()
     {
         if (Run.Stage is not PlanStage.Ended)
             Finish(new(false, $"A newer plan was approved. {Run.Verification.Missing}"));
+        return [.. _records];
     }
 
     void Continue(IReadOnlyCollection<InstanceId> changing)
@@ -192,7 +190,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     void RepeatRejoin(string failure)
     {
         if (Run.Delay is null)
-            Entries.Add(
+            _entries.Add(
                 new(
                     "repair.step",
                     $"{Record.Loser} cannot connect to {Record.Keep}. Primacy repeats the rejoin until it can. {failure}",
@@ -282,7 +280,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     void End(RepairRunState state, string summary)
     {
         Run = Run with { Record = Record.AsFinished(state, now, summary, inputs.Plan.Recording) };
-        Records.Add(new(Record, "repair.end", Record.Outcome!));
+        _records.Add(new(Record, "repair.end", Record.Outcome!));
         Enter(PlanStage.Ended);
     }
 
@@ -297,11 +295,11 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             AbortReason = null,
         };
 
-    void Begin(PlanEffect effect) => (Run, Effect) = (Run with { Pending = effect }, effect);
+    void Begin(PlanEffect effect) => (Run, _effect) = (Run with { Pending = effect }, effect);
 
     void Write(Func<RepairRunStep, RepairRunStep> change, string text)
     {
         Run = Run with { Record = Record.WithStep(Run.Index, change) };
-        Records.Add(new(Record, "repair.step", $"{StepName}, {text}"));
+        _records.Add(new(Record, "repair.step", $"{StepName}, {text}"));
     }
 }

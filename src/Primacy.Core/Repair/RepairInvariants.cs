@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -15,11 +16,17 @@ internal static class RepairInvariants
             AssertAllowed(effect, inputs);
         var changed = step.State.Pending.Where(one => one.IsChangeOfFence).Select(one => one.Server.Instance).ToList();
         Require(changed.Distinct().Count() == changed.Count, "A server gets two changes of its fence at once.");
-        if (step is not { PlanEffect: PlanEffect.CarryOut, State.Run: { } run })
-            return step;
-        Require(!changed.Exists(run.Claims), "A plan changes a server together with another effect.");
-        AssertPrepared(run);
         return step;
+    }
+
+    /// <param name="changing">The servers whose fence another effect is changing.</param>
+    /// <exception cref="UnreachableException">The step violates an invariant.</exception>
+    public static void Assert(RunStep step, IEnumerable<InstanceId> changing)
+    {
+        if (step is not { Effect: PlanEffect.CarryOut, Run: { } run })
+            return;
+        Require(!changing.Any(run.Claims), "A plan changes a server together with another effect.");
+        AssertPrepared(run);
     }
 
     static void AssertAllowed(RepairEffect effect, RepairInputs inputs)

@@ -140,7 +140,7 @@ internal sealed record RepairRun
     public RepairRun AsFinished(RepairRunState state, DateTimeOffset now, string summary, PlanRecording? recording)
     {
         var effects = state is RepairRunState.Verified ? "" : RemainingEffects;
-        return AsEnded(state, now, $"{summary}{effects}{recording?.Describe()}") with { WasFenced = false };
+        return AsEnded(state, now, $"{summary}{effects}{recording?.Summary}") with { WasFenced = false };
     }
 
     public RepairRun AsEnded(RepairRunState state, DateTimeOffset now, string outcome) =>

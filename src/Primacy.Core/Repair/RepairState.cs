@@ -231,11 +231,4 @@ internal sealed record RepairStep(
     RepairState State,
     EquatableArray<RepairLogEntry> Entries,
     EquatableArray<RepairEffect> Effects
-)
-{
-    /// <summary>The new states of runs. A run whose state cannot be written ends, without its effect.</summary>
-    public EquatableArray<RunEntry> Records { get; init; }
-
-    /// <summary>The effect that the run begins; null if it begins none.</summary>
-    public PlanEffect? PlanEffect { get; init; }
-}
+);

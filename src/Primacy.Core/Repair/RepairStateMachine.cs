@@ -66,7 +66,7 @@ internal sealed partial class RepairStateMachine
         foreach (var result in _inputs.Results)
             Apply(result);
         _servers.RemoveAll(IsReplaced);
-        FollowRun();
+        RepeatApproval();
         if (Context.Order is { } order)
             FollowOrder(order);
         FollowSplit();
@@ -99,11 +99,7 @@ internal sealed partial class RepairStateMachine
             },
             [.. _entries],
             [.. _effects]
-        )
-        {
-            Records = [.. _records],
-            PlanEffect = _planEffect,
-        };
+        );
     }
 
     void NotifyMissingGaps()

@@ -8,6 +8,9 @@ internal sealed class ApprovedPlans
     readonly ConcurrentDictionary<string, PlanRun> _waiting = new();
     TaskCompletionSource _news = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    /// <summary>The runs that no worker has taken yet.</summary>
+    public IEnumerable<PlanRun> Waiting => _waiting.Values;
+
     public void Add(PlanRun run)
     {
         _waiting[run.Record.Cluster] = run;

@@ -18,6 +18,9 @@ internal sealed class PlanActions(
 ) : IAsyncDisposable
 {
     volatile IBranchRecording? _recording;
+
+    /// <summary>The lack of space after saving. Measuring it takes too long for the worker's thread.</summary>
+    volatile string? _shortage;
     RecordingResult? _recorded;
     RouterRestoration? _routers;
 
@@ -28,7 +31,7 @@ internal sealed class PlanActions(
     ClusterSnapshot _origin = null!;
 
     /// <summary>The state of the recording; null if it has not started.</summary>
-    public PlanRecording? Recording => _recording is { } own ? new(own.Fault, () => Describe(own)) : null;
+    public PlanRecording? Recording => _recording is { } own ? new(own.Fault, Describe(own)) : null;
 
     RepairPlan Plan => _run.Plan;
 
@@ -90,7 +93,7 @@ internal sealed class PlanActions(
 
     string Describe(IBranchRecording recording) =>
         $" The WAL of {Run.Loser} is in {recording.Directory}, up to {recording.FlushedLsn}."
-        + (tools.Saved?.FindShortage(Run.Cluster) is { } shortage ? $" {shortage}" : "");
+        + (_shortage is { } shortage ? $" {shortage}" : "");
 
     async Task<string?> FindBreachAsync(IEnumerable<string> methods, CancellationToken stop)
     {
@@ -126,6 +129,11 @@ internal sealed class PlanActions(
                 false,
                 $"It did not finish within {TimeoutOf(step).TotalSeconds:F0} s, and its effect is unknown."
             );
+        }
+        finally
+        {
+            if (step.Kind is PlanStepKind.CountRows or PlanStepKind.CompleteBranch)
+                _shortage = tools.Saved?.FindShortage(Run.Cluster);
         }
     }
 

@@ -12,7 +12,7 @@ internal sealed class PlanWorker(
 )
 {
     Active? _active;
-    Task<PlanEffectResult>? _effect;
+    Effect? _effect;
 
     /// <summary>Completes when the runs that have ended have closed their recordings.</summary>
     public Task Closing { get; private set; } = Task.CompletedTask;
@@ -23,38 +23,64 @@ internal sealed class PlanWorker(
             Timeouts = timeouts,
             Approved = approved.Find(cluster),
             // One that the end of the service has cancelled has no result.
-            Result = _effect is { IsCompletedSuccessfully: true } ? _effect.Result : null,
+            Result = _effect?.Result is { IsCompletedSuccessfully: true } ended ? ended.Result : null,
             Recording = _active?.Actions.Recording,
         };
 
-    /// <summary>Returns the run after a step; null if there is none, or if it could not be written down.</summary>
-    public PlanRun? Follow(RepairStep step, PlanInputs inputs, ClusterSnapshot snapshot, CancellationToken stop)
+    /// <summary>Returns the run after a step; null if there is none, or if it could not go on.</summary>
+    public PlanRun? Step(RepairState state, RepairInputs inputs, ClusterSnapshot snapshot, CancellationToken stop)
+    {
+        if (inputs.Plan.Approved is { } taken)
+            approved.Remove(taken);
+        try
+        {
+            return Follow(RepairStateMachine.StepRun(state, inputs, time.GetUtcNow()), inputs.Plan, snapshot, stop);
+        }
+        // No other run could start while this one is stuck at a defect.
+        catch (Exception defect) when ((inputs.Plan.Approved ?? state.Run) is { } run)
+        {
+            log.LogFailed(defect, run.Record.Cluster, run.Record.Id);
+            Interrupt(run);
+            return null;
+        }
+    }
+
+    /// <summary>Ends a run whose next step will not come, and closes the recording.</summary>
+    public void Interrupt(PlanRun? run)
+    {
+        if (run is { Stage: not PlanStage.Ended })
+            log.End(run.Record.AsInterrupted(time.GetUtcNow()), "repair.end");
+        Close();
+    }
+
+    PlanRun? Follow(RunStep step, PlanInputs inputs, ClusterSnapshot snapshot, CancellationToken stop)
     {
         var unsaved = WriteDown(step.Records, inputs.Recording);
-        var run = step.State.Run is { } next && !unsaved.Contains(next.Record.Id) ? next : null;
-        if (inputs.Approved is not null)
-            approved.Remove(inputs.Approved);
+        foreach (var entry in step.Entries)
+            TryWrite(snapshot, entry);
+        var run = step.Run is { } next && !unsaved.Contains(next.Record.Id) ? next : null;
         if (inputs.Result is not null)
+        {
+            _effect?.Cancellation.Dispose();
             _effect = null;
+        }
         if (run is not { Stage: not PlanStage.Ended } || run.Record.Id != _active?.Run.Id)
             Close();
         if (run?.AbortReason is not null)
-            _active?.Cancellation.Cancel();
-        if (run is not null && step.PlanEffect is { } effect)
+            _ = _effect?.Cancellation.CancelAsync();
+        if (run is not null && step.Effect is { } effect)
             Begin(run, effect, snapshot, stop);
         return run;
     }
 
-    /// <summary>Ends the runs whose next step will not come. The next start resumes one that only waits.</summary>
-    public void Interrupt(string cluster, PlanRun? current, bool isResumed)
+    void TryWrite(ClusterSnapshot snapshot, RepairLogEntry entry)
     {
-        foreach (var run in ((PlanRun?[])[current, approved.Find(cluster)]).OfType<PlanRun>())
+        try
         {
-            approved.Remove(run);
-            if (run.Stage is not PlanStage.Ended && !(isResumed && run.Record.IsVerifying))
-                log.End(run.Record.AsInterrupted(time.GetUtcNow()), "repair.end");
+            log.Write(snapshot, entry);
         }
-        Close();
+        // It only informs about a step that is written down already.
+        catch (JournalException) { }
     }
 
     /// <summary>Returns the IDs of the runs that have ended because the journal has failed.</summary>
@@ -82,28 +108,35 @@ internal sealed class PlanWorker(
 
     void Begin(PlanRun run, PlanEffect effect, ClusterSnapshot snapshot, CancellationToken stop)
     {
-        var (_, actions, cancellation) = _active ??= new(run.Record, createActions(), new());
-        _effect = Task.Run(
+        var (actions, cancellation) = (
+            (_active ??= new(run.Record, createActions())).Actions,
+            new CancellationTokenSource()
+        );
+        var result = Task.Run(
             () => actions.RunAsync(run, effect, snapshot, cancellation.Token, stop),
             CancellationToken.None
         );
-        _effect.ConfigureAwait(false).GetAwaiter().OnCompleted(approved.Signal);
+        _effect = new(result, cancellation);
+        result.ConfigureAwait(false).GetAwaiter().OnCompleted(approved.Signal);
     }
 
     void Close()
     {
         if (_active is not null)
-            Closing = Task.WhenAll(Closing, CloseAsync(_active, _effect ?? Task.CompletedTask));
+            Closing = Task.WhenAll(Closing, CloseAsync(_active, _effect));
         (_active, _effect) = (null, null);
     }
 
-    async Task CloseAsync(Active ended, Task effect)
+    async Task CloseAsync(Active ended, Effect? effect)
     {
-        using var cancellation = ended.Cancellation;
         try
         {
-            await cancellation.CancelAsync();
-            await effect.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (effect is not null)
+            {
+                using var cancellation = effect.Cancellation;
+                await cancellation.CancelAsync();
+                await ((Task)effect.Result).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
             await ended.Actions.DisposeAsync();
         }
         // Only the end of the service awaits this, so the error would be lost otherwise.
@@ -113,5 +146,7 @@ internal sealed class PlanWorker(
         }
     }
 
-    sealed record Active(RepairRun Run, PlanActions Actions, CancellationTokenSource Cancellation);
+    sealed record Active(RepairRun Run, PlanActions Actions);
+
+    sealed record Effect(Task<PlanEffectResult> Result, CancellationTokenSource Cancellation);
 }

@@ -39,40 +39,46 @@ internal sealed class RepairWorker(
     }
 
     /// <summary>Takes one step without waiting for its effects.</summary>
-    /// <param name="isRemoved">See <see cref="PlanInputs.IsRemoved"/>.</param>
     /// <exception cref="JournalException">It cannot be written down, so the next call repeats it.</exception>
-    public void Step(ClusterSnapshot snapshot, bool isRemoved, CancellationToken stop)
+    public void Step(ClusterSnapshot snapshot, CancellationToken stop)
     {
         lock (_gate)
         {
             (Decision, Snapshot) = (null, snapshot);
-            var plan = plans.Read(snapshot.Cluster) with { IsRemoved = isRemoved };
             var ended = _effects.FindAll(effect => effect.IsCompleted);
-            var step = RepairStateMachine.Step(
-                State,
-                ReadInputs(snapshot, ended) with
-                {
-                    Plan = plan,
-                },
-                time.GetUtcNow()
-            );
+            var inputs = ReadInputs(snapshot, ended);
+            State = State with { Run = plans.Step(State, inputs, snapshot, stop) };
+            var step = RepairStateMachine.Step(State, inputs, time.GetUtcNow());
             Decision = step.State.Split?.Countdown.Decision;
             foreach (var entry in step.Entries)
                 log.Write(snapshot, entry, entry.EndedOrder is { } order ? known => known.Without(order) : null);
-            (State, _isRearmed) = (step.State with { Run = plans.Follow(step, plan, snapshot, stop) }, false);
+            (State, _isRearmed) = (step.State, false);
             _effects.RemoveAll(ended.Contains);
             foreach (var effect in step.Effects)
                 _effects.Add(Task.Run(() => executor.RunAsync(effect, snapshot, stop), CancellationToken.None));
         }
     }
 
-    /// <inheritdoc cref="PlanWorker.Interrupt"/>
-    /// <param name="isResumed">True at the end of the service, and false after a defect.</param>
-    public void Interrupt(string cluster, bool isResumed)
+    /// <summary>
+    /// Takes a step of the run in a cluster that is no longer monitored. A rejoin that is under way comes to its end,
+    /// and the gate prevents each further step.
+    /// </summary>
+    public void StepRemoved(ClusterSnapshot last, CancellationToken stop)
     {
         lock (_gate)
         {
-            plans.Interrupt(cluster, State.Run, isResumed);
+            var inputs = ReadInputs(last, _effects.FindAll(effect => effect.IsCompleted));
+            var run = plans.Step(State, inputs with { Plan = inputs.Plan with { IsRemoved = true } }, last, stop);
+            State = State with { Run = run is { Stage: PlanStage.Ended } ? null : run };
+        }
+    }
+
+    /// <summary>Interrupts the run at the end of the service. The next start resumes one that only waits.</summary>
+    public void End()
+    {
+        lock (_gate)
+        {
+            plans.Interrupt(State.Run is { Record.IsVerifying: false } run ? run : null);
             State = State with { Run = null };
         }
     }
@@ -81,6 +87,7 @@ internal sealed class RepairWorker(
         new(snapshot.View, snapshot.Assessment, snapshot.Incidents, contexts.Read(snapshot), actions.GetCached)
         {
             Results = [.. ended.Select(effect => effect.Result)],
+            Plan = plans.Read(snapshot.Cluster),
             Losses = snapshot.Losses,
             IsRearmed = _isRearmed,
             IsAnnouncementDelivered =

@@ -49,8 +49,8 @@ internal sealed partial class RepairWorkers(
     /// <summary>Interrupts the runs after the last step, and waits for all effects.</summary>
     public Task EndAsync()
     {
-        foreach (var (cluster, worker) in _workers)
-            worker.Interrupt(cluster, isResumed: true);
+        foreach (var worker in _workers.Values)
+            worker.End();
         return Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
     }
 
@@ -63,10 +63,15 @@ internal sealed partial class RepairWorkers(
             if (newest.GetValueOrDefault(cluster.Name) is { } snapshot)
                 isBusy |= TryStep(cluster, snapshot, stop);
         }
+        foreach (var orphan in approved.Waiting.Where(one => !newest.ContainsKey(one.Record.Cluster)))
+        {
+            approved.Remove(orphan);
+            log.End(orphan.Record.AsInterrupted(time.GetUtcNow()), "repair.end");
+        }
         foreach (var removed in _workers.Where(one => !newest.ContainsKey(one.Key)))
         {
             if (removed.Value is { State.Run: not null, Snapshot: { } last } worker)
-                StepRemoved(worker, last, stop);
+                worker.StepRemoved(last, stop);
             else if (removed.Value.Idle.IsCompleted)
                 _workers.TryRemove(removed);
         }
@@ -129,7 +134,7 @@ internal sealed partial class RepairWorkers(
         {
             var hasWork = HasWork(cluster, snapshot);
             if (hasWork)
-                _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, isRemoved: false, stop);
+                _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
             if (FindKnownFault(cluster, snapshot) is { } error)
                 Suspend(cluster, snapshot, error);
             else
@@ -145,29 +150,9 @@ internal sealed partial class RepairWorkers(
         // A defect must end neither the repairs of other clusters, nor monitoring in the middle of a split.
         catch (Exception fault)
         {
-            GiveUp(cluster.Name, fault);
+            LogFailed(fault, cluster.Name);
             return false;
         }
-    }
-
-    /// <summary>A rejoin that is under way comes to its end. The gate prevents each further step.</summary>
-    void StepRemoved(RepairWorker worker, ClusterSnapshot last, CancellationToken stop)
-    {
-        try
-        {
-            worker.Step(last, isRemoved: true, stop);
-        }
-        catch (Exception fault)
-        {
-            GiveUp(last.Cluster, fault);
-        }
-    }
-
-    /// <summary>No other run could start while one is stuck at a defect.</summary>
-    void GiveUp(string cluster, Exception fault)
-    {
-        LogFailed(fault, cluster);
-        _workers.GetValueOrDefault(cluster)?.Interrupt(cluster, isResumed: false);
     }
 
     /// <summary>Automation finds other faults by its own entries, but an operator must know in advance.</summary>

@@ -47,10 +47,18 @@ sealed class PlanEpisode(ProtectionHistory history, ProtectedCluster cluster)
             _wasKilled = true;
             history.Services[0].Restart(_scheduler.Random.Next(5000));
         };
+        _worker.Stepping += (_, isDone) => StepClock(isDone && seed % 3 == 0);
         _scheduler.After(3000, Crash);
         for (var at = 20_000; isManual && at < LengthMilliseconds - 30_000; at += 10_000)
             _scheduler.After(at, ApproveIfNeeded);
         _scheduler.After(LengthMilliseconds - 1000, CheckEnd);
+    }
+
+    /// <summary>A jump of the clock between two steps must not end the plan.</summary>
+    void StepClock(bool isDue)
+    {
+        if (isDue && _loser.Mode is ServerMode.Down)
+            _scheduler.Within(0, 500, () => _worker.StepClock(300_000));
     }
 
     void Crash()

@@ -90,14 +90,14 @@ sealed partial class SimulatedWorker
         _unfinished = null;
     }
 
-    void FollowRun(RepairStep step)
+    void FollowRun(RunStep step)
     {
         foreach (var record in step.Records)
             Save(record.Run, record.Text);
         if (_plan.Approved is { } approved)
             _effects = new(this, _checks, DrawFailingStep(approved));
         _plan = PlanInputs.None;
-        if ((step.State.Run, step.PlanEffect) is not ({ } run, { } effect))
+        if ((step.Run, step.Effect) is not ({ } run, { } effect))
             return;
         var isStep = effect is PlanEffect.CarryOut;
         Require(
@@ -105,7 +105,7 @@ sealed partial class SimulatedWorker
             $"a step was not written down first"
         );
         Require(
-            !isStep || !step.State.Pending.Any(one => one.IsChangeOfFence && run.Claims(one.Server.Instance)),
+            !isStep || !_state.Pending.Any(one => one.IsChangeOfFence && run.Claims(one.Server.Instance)),
             $"a server gets two changes at once"
         );
         Later(isStep ? 500 : 50, () => Complete(run, effect));

@@ -148,8 +148,8 @@ sealed partial class SimulatedWorker : IWatchObserver
             Plan = _plan,
             IsAnnouncementDelivered = true,
         };
-        var next = RepairStateMachine.Step(_state, inputs, _clock.Now);
-        (_state, var entries, var effects) = next;
+        var run = RepairStateMachine.StepRun(_state, inputs, _clock.Now);
+        (_state, var entries, var effects) = RepairStateMachine.Step(_state with { Run = run.Run }, inputs, _clock.Now);
         _results.Clear();
         _history.Phases.UnionWith(_state.Servers.Select(server => server.Phase));
         foreach (var entry in entries)
@@ -160,7 +160,7 @@ sealed partial class SimulatedWorker : IWatchObserver
             Notify(entry, step);
         }
         _checks.CheckStep(_state, entries, effects);
-        FollowRun(next);
+        FollowRun(run);
         foreach (var effect in effects)
             Later(effect.Action is RepairAction.Export ? 2000 : 200, () => Complete(effect));
     }
