@@ -10,9 +10,6 @@ namespace Primacy.Saving;
 /// </summary>
 internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
 {
-    /// <summary>The spare recordings that a cluster keeps, so that frequent failovers do not fill the budget.</summary>
-    const int SpareMax = 3;
-
     IReadOnlyList<Loss> Losses => field ??= facts.Ledger.Losses;
 
     ClusterView View => facts.View;
@@ -24,8 +21,6 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
             return null;
         if (recording.State is RecordingState.Streaming)
             return IsContinued(recording) && !state.Unclosed.Contains(recording.Wal.Path) ? null : RecordingStep.Close;
-        if (IsSurplus(recording))
-            return RecordingStep.Delete;
         if (recording.FindWriter(View, Losses) is { } writer)
             return DecideForWriter(recording, writer);
         if (recording.Wal.LastCommit is null)
@@ -40,13 +35,6 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
 
     static RecordingStep? MarkSpare(StoredRecording recording) =>
         recording.State is RecordingState.Spare ? null : RecordingStep.MarkSpare;
-
-    /// <summary>An open loss may still need any WAL, for the page images of its rows.</summary>
-    bool IsSurplus(StoredRecording recording) =>
-        recording.State is RecordingState.Spare
-        && state.Recordings.Count(one => one.State is RecordingState.Spare && one.Wal.At > recording.Wal.At) >= SpareMax
-        && facts.Branches is { Undisputed: not null, WaitingSince: null }
-        && Losses.All(one => one.Outcome is not null);
 
     /// <summary>Checks whether WAL of its branch is still being streamed, into it or into a later recording.</summary>
     bool IsContinued(StoredRecording recording)

@@ -32,26 +32,6 @@ public sealed class RecordingPolicyTests
         Assert.Equal(step, $"{policy.Decide(recording)}");
     }
 
-    [Fact]
-    public void SpareRecordings_WithoutAnOpenLoss_OnlyTheThreeNewestStay()
-    {
-        var cluster = new PolledLedger();
-        cluster.Poll("a primary tl=1 lsn=0/5400", "b standby of=a", "c standby of=a");
-        cluster.Poll("a primary tl=1 lsn=0/5900", "b refused", "c refused");
-        var view = cluster.View;
-        var facts = new SavingFacts(view, cluster.Branches, cluster.Ledger, new(true, true, true, false), default);
-        EquatableArray<StoredRecording> recordings =
-        [
-            .. from age in Enumerable.Range(0, 5)
-            let wal = new SavedCopy(CopyKind.Wal, new("a"), $"{age}", view.At.AddHours(-age)) { System = view.System }
-            select new StoredRecording(wal, RecordingState.Spare, view.Primaries[0].State!.StartedAt),
-        ];
-
-        var policy = new RecordingPolicy(SavingState.Initial with { Recordings = recordings }, facts);
-
-        Assert.Equal([null, null, null, RecordingStep.Delete, RecordingStep.Delete], recordings.Select(policy.Decide));
-    }
-
     [Theory]
     [InlineData("a primary tl=1 lsn=0/5900", "b refused", true)]
     [InlineData("a refused", "b standby tl=1 lsn=0/5400", false)]

@@ -85,7 +85,7 @@ internal sealed partial class RecordingSteps(
             return;
         }
         store.Delete(job.Path);
-        if (manifest is { LastCommit: not null, Spare: false })
+        if (manifest.LastCommit is not null)
             LogEmpty(manifest.Cluster, manifest.Instance, manifest.HeldUpTo, manifest.Why);
     }
 
