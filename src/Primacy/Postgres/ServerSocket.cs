@@ -16,7 +16,7 @@ internal static partial class ServerSocket
     public static readonly TimeSpan NetworkTimeoutMin = TimeSpan.FromSeconds(2);
 
     /// <summary>Idle time before TCP keepalives, so that a dead peer is also detected between two queries.</summary>
-    const int KeepAliveSeconds = 15;
+    public const int KeepAliveSeconds = 15;
 
     /// <summary>TCP_USER_TIMEOUT of Linux, see tcp(7).</summary>
     const int UserTimeoutOption = 18;

@@ -62,12 +62,16 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
         yield return ("options", $"-c role=none {settings.Options} {OwnOptions()}");
     }
 
-    /// <summary>The timeout ends abandoned queries on the server. Standbys reject serializable transactions.</summary>
+    /// <summary>
+    /// The timeout ends abandoned queries on the server. The keepalives end a session that Primacy has given up in a
+    /// partition, which would otherwise stay for two hours. Standbys reject serializable transactions.
+    /// </summary>
     string OwnOptions()
     {
         var milliseconds = (int)Math.Clamp(StatementTimeout.TotalMilliseconds, 1, int.MaxValue);
         var ofKind = Kind is SessionKind.Scraping ? "default_transaction_read_only=on" : "extra_float_digits=1";
-        return $@"-c statement_timeout={milliseconds} -c default_transaction_isolation=read\ committed -c {ofKind}";
+        return $@"-c statement_timeout={milliseconds} -c default_transaction_isolation=read\ committed -c {ofKind}"
+            + $" -c tcp_keepalives_idle={ServerSocket.KeepAliveSeconds} -c tcp_keepalives_interval={ServerSocket.KeepAliveSeconds}";
     }
 }
 
