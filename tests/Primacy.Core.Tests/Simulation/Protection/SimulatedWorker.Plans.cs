@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Repair;
 using Primacy.Simulation.Model;
 using Primacy.Topology;
