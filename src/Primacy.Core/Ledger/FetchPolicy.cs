@@ -111,10 +111,10 @@ internal static class FetchPolicy
             return ledger;
         // Such WAL yields no export, which would count it.
         if (found.From is not null)
-            return ledger.Update(
-                incident.Key,
-                one => one.WithEstimate(found.Commits, commit, isExact: false, to: null)
-            );
+        {
+            var estimate = LossReading.OfCommit(commit) with { Commits = found.Commits, Bound = CountBound.Upper };
+            return ledger.Update(incident.Key, one => one.WithReadings(estimate));
+        }
         // Another copy has shown more of the branch already.
         if (found.End < incident.Loss?.Count.To)
             return ledger;
@@ -137,10 +137,7 @@ internal static class FetchPolicy
     {
         if (ledger.Find(loss) is not { } incident)
             return ledger;
-        var next = ledger.Update(
-            incident.Key,
-            one => one with { Count = one.Count with { LastCommit = Lsn.Max(one.Count.LastCommit ?? commit, commit) } }
-        );
+        var next = ledger.Update(incident.Key, one => one.WithReadings(LossReading.OfCommit(commit)));
         return next.Find(loss)?.Loss is { Outcome: null } ? next : ledger;
     }
 }

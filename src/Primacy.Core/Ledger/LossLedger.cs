@@ -45,7 +45,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     {
         account = this.AfterReverts(account);
         if (Find(account) is { Loss: { Outcome.Kind: not LossEnding.Restored } or { Outcome: null } } known)
-            return Update(known.Key, loss => loss.With(account));
+            return Update(known.Key, loss => loss.Join(account));
         // A second promotion from the same timeline shows that timeline again, and says nothing new about it.
         var isKnown =
             account is { Branch.Reached: null, Branch.Lineage: { } lineage, Count.Commits: null }

@@ -40,7 +40,7 @@ internal static class LossReports
     )
     {
         var known = ledger.Find(rescue)?.Loss;
-        if (hasOnlyMergesOfRival && known?.HasNoClientWorkInSplit() is true)
+        if (hasOnlyMergesOfRival && known is { Count.IsSplitWithoutClients: true })
             return ledger;
         var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id).ToArray();
         var instance =
@@ -54,7 +54,7 @@ internal static class LossReports
         // A complete rescue without commits does not indicate a loss.
         if (rescue is { Count.Commits: 0, Count.ReachesEnd: true } && !isExact)
             return ledger;
-        return ledger.Add(rescue with { Instance = instance, Count = rescue.Count with { ReachesEnd = isExact } });
+        return ledger.Add((isExact ? rescue : rescue.WithOpenEnd()) with { Instance = instance });
     }
 
     /// <summary>Returns a loss as other replicas get it: its copies have the name of this replica.</summary>
@@ -81,7 +81,7 @@ internal static class LossReports
             },
             // Without them, a new replica would take the warning after a merge for a loss that is still to be merged.
             Merges = loss is { Outcome: null, IsMerged: true } ? loss.Merges : [],
-            Count = loss.Count with { Tables = [], Period = null },
+            Readings = [.. loss.Readings.Select(one => one with { Tables = [], Period = null })],
             HasUnsentNews = false,
         };
 
@@ -137,8 +137,8 @@ internal static class LossReports
                     Copies = shared.Copies with { Failure = loss.Copies.Failure ?? shared.Copies.Failure },
                 };
                 if (shared.Branch.SeenAt + ClockTolerance < loss.Branch.SeenAt)
-                    return loss.With(account with { Count = account.Count with { ReachesEnd = false } });
-                return loss.With(account) with { Outcome = loss.Outcome ?? (isAccepted ? shared.Outcome : null) };
+                    return loss.Join(account.WithOpenEnd());
+                return loss.Join(account) with { Outcome = loss.Outcome ?? (isAccepted ? shared.Outcome : null) };
             }
         );
     }

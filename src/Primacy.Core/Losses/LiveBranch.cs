@@ -249,10 +249,14 @@ internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<
         // A server that has outlasted the analysis may have had clients since.
         if (commits == 0 && !isFinal && Side.Lsn < loss.Branch.Reached)
             return loss;
-        var to = isFinal ? Side.Lsn : CountedTo ?? Side.Fork;
-        var isExact = isFinal && Side.Lsn >= loss.Branch.Reached;
-        return LastCommit is { } last
-            ? loss.WithEstimate(commits, last, isExact, to)
-            : loss.WithCount(commits, isExact, to: to);
+        return loss.WithReadings(
+            new LossReading(ReadingSource.Split, commits)
+            {
+                Bound = LastCommit is null ? CountBound.Lower : CountBound.Upper,
+                To = isFinal ? Side.Lsn : CountedTo ?? Side.Fork,
+                LastCommit = LastCommit,
+                ReachesEnd = isFinal && Side.Lsn >= loss.Branch.Reached,
+            }
+        );
     }
 }

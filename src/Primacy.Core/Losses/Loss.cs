@@ -4,7 +4,7 @@ namespace Primacy.Losses;
 
 /// <summary>
 /// An entry of the ledger: the WAL of one history beyond the point where the primary's history leaves it. Its amount
-/// is a number, a lower bound or unknown, and gets more exact as evidence arrives.
+/// is a number, a lower bound or unknown, and follows from its readings.
 /// </summary>
 /// <param name="Instance">The former primary; a host or a timeline if it was never observed as one.</param>
 /// <param name="Kept">The primary that has replaced it.</param>
@@ -12,9 +12,31 @@ namespace Primacy.Losses;
 /// <param name="Fork">The start of the branch; null if unknown.</param>
 internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Timeline, Lsn? Fork)
 {
+    public Lsn? Fork
+    {
+        get;
+        init
+        {
+            field = value;
+            Count = LossCount.Of(Readings, value);
+        }
+    } = Fork;
+
     public LostBranch Branch { get; init; } = new();
 
-    public LossCount Count { get; init; } = new();
+    /// <summary>What each source has found in the branch.</summary>
+    public EquatableArray<LossReading> Readings
+    {
+        get;
+        init
+        {
+            field = LossReading.Union(value);
+            Count = LossCount.Of(field, Fork);
+        }
+    }
+
+    /// <summary>The result of the readings. It is derived whenever they or the fork change.</summary>
+    public LossCount Count { get; private init; } = LossCount.None;
 
     public LossCopies Copies { get; init; } = new();
 
@@ -98,8 +120,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// </summary>
     public bool MayEndWithPadding => Branch.Reached?.Value % (1 << 20) == 0 && !(Count.LastCommit > Branch.Reached);
 
-    /// <summary>True if a recording has a commit that no count includes.</summary>
-    public bool HasUncountedCommit => Count.LastCommit > (Count.To ?? Fork);
+    /// <summary>True if a commit record was seen that no count includes.</summary>
+    public bool HasUncountedCommit => Count.HasCommitAfterCount(Fork);
 
     /// <summary>With synchronous_commit = off, a crash also loses commits that are in no WAL.</summary>
     public bool IsExact =>
@@ -263,7 +285,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
                 SeenAt = Branch.SeenAt,
                 Until = Branch.Revert?.At ?? Branch.Until,
             },
-            Count = new() { LastCommit = Count.LastCommit > fork ? Count.LastCommit : null },
+            Readings = Count.LastCommit is { } last && last > fork ? [LossReading.OfCommit(last)] : [],
             Copies = new() { Holders = Copies.Holders, SilentReplica = Copies.SilentReplica },
         };
 

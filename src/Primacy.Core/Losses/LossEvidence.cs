@@ -3,7 +3,7 @@ using Primacy.Topology;
 
 namespace Primacy.Losses;
 
-/// <summary>Adds evidence to a loss, and derives its outcome. Only a complete export lowers an amount.</summary>
+/// <summary>Adds evidence to a loss, and derives its outcome.</summary>
 internal static class LossEvidence
 {
     /// <summary>
@@ -53,15 +53,28 @@ internal static class LossEvidence
             }
             : loss;
 
-    /// <summary>Combines two accounts of one branch.</summary>
-    public static Loss With(this Loss loss, Loss other)
+    public static Loss WithReadings(this Loss loss, params IEnumerable<LossReading> readings) =>
+        readings.Except(loss.Readings).ToList() is [_, ..] added
+            ? loss with
+            {
+                Readings = [.. loss.Readings, .. added],
+            }
+            : loss;
+
+    /// <summary>Takes back that its readings have reached the end, as when its server has written more.</summary>
+    public static Loss WithOpenEnd(this Loss loss) =>
+        loss with
+        {
+            Readings = [.. loss.Readings.Select(one => one with { ReachesEnd = false })],
+        };
+
+    /// <summary>Combines two accounts of one branch: their observations, and the union of their readings.</summary>
+    public static Loss Join(this Loss loss, Loss other)
     {
-        // A server that has returned as a primary may have written more since it was counted.
-        var hasContinued = other.Branch.Reached > loss.Branch.Reached && !(other.Branch.Reached <= loss.Count.To);
-        var isOutdated = loss.Branch.Reached > other.Branch.Reached && !(loss.Branch.Reached <= other.Count.To);
+        var hasContinued = HasContinued(loss, other);
         var named = loss.Branch.Reached is null && other.Branch.Reached is not null ? other : loss;
         var latest = hasContinued ? other.Branch : named.Branch;
-        var combined = loss with
+        return loss with
         {
             Instance = named.Instance,
             Kept = named.Kept,
@@ -83,12 +96,11 @@ internal static class LossEvidence
                 loss is { Branch.Revert: not null, Count.Commits: null } && other.IsCounted
                     ? other.Fork
                     : loss.Fork ?? other.Fork,
-            Count = loss.Count with
-            {
-                ReachesEnd = loss.Count.ReachesEnd && !hasContinued,
-                LastCommit = Later(loss.Count.LastCommit, other.Count.LastCommit),
-                WithoutClientsTo = Later(loss.Count.WithoutClientsTo, other.Count.WithoutClientsTo),
-            },
+            Readings =
+            [
+                .. (hasContinued ? loss.WithOpenEnd() : loss).Readings,
+                .. (HasContinued(other, loss) ? other.WithOpenEnd() : other).Readings,
+            ],
             Copies = loss.Copies with
             {
                 Holders = [.. loss.Copies.Holders.Union(other.Copies.Holders)],
@@ -99,115 +111,12 @@ internal static class LossEvidence
             },
             UndoneDismissals = Math.Max(loss.UndoneDismissals, other.UndoneDismissals),
         };
-        if (other.Count.Commits is not { } commits)
-            return combined;
-        var isExact = other.Count.ReachesEnd && !isOutdated;
-        return other.Count.Estimate is { } estimate
-            ? combined
-                .WithCount(estimate.Confirmed, isExact: false, other.Count.Tables)
-                .WithEstimate(commits, estimate.LastCommit, isExact, other.Count.To)
-            : combined
-                .WithCount(commits, isExact, other.Count.Tables, other.Count.Databases, other.Count.To)
-                .WithBookkeeping(other.Count.Bookkeeping, commits);
     }
 
-    /// <summary>Adds a count that errs upwards, as <see cref="LossEstimate"/> describes.</summary>
-    public static Loss WithEstimate(this Loss loss, long commits, Lsn lastCommit, bool isExact, Lsn? to)
-    {
-        var known = loss.Count.Commits ?? 0;
-        if (loss is { Count: { Estimate: null, Databases.Count: > 0, Commits: > 0 } } && loss.Count.To >= lastCommit)
-            commits = Math.Min(commits, known);
-        if (LacksCommit(loss, loss.Count.To, lastCommit) && !(loss.Count.Estimate?.LastCommit >= lastCommit))
-            commits = Math.Max(commits, known + 1);
-        // Counts arrive in any order, as from other replicas, and the higher one need not have the later commit.
-        var estimate = loss.Count.Estimate switch
-        {
-            { } former => former with { LastCommit = Lsn.Max(former.LastCommit, lastCommit) },
-            null => commits > known ? new LossEstimate(lastCommit, known) : null,
-        };
-        var raised = Raise(loss, commits, isExact, to);
-        return RefutedCount.Remove(
-            raised with
-            {
-                Count = raised.Count with { Estimate = estimate },
-            },
-            loss.Count.ReachesEnd
-        );
-    }
-
-    /// <param name="isExact">True if the count has reached the end of the branch.</param>
-    /// <param name="databases">All databases that these commits have changed; empty if some may be unknown.</param>
-    /// <param name="to">The position up to which it has counted; null if unknown.</param>
-    public static Loss WithCount(
-        this Loss loss,
-        long commits,
-        bool isExact,
-        EquatableArray<LostTable> tables = default,
-        EquatableArray<string> databases = default,
-        Lsn? to = null
-    )
-    {
-        if (loss.Count.Estimate is { } estimate && commits >= estimate.Confirmed)
-        {
-            if (LacksCommit(loss, to, estimate.LastCommit) && commits >= loss.Count.Commits)
-                loss = loss with { Count = loss.Count with { Commits = commits + 1 } };
-            // An export of version 0.5 that has only bookkeeping does not show that no sequence has moved.
-            if (databases.Count > 0 && to >= estimate.LastCommit && commits > 0 && commits < loss.Count.Commits)
-                loss = loss with { Count = loss.Count with { Commits = commits } };
-            loss = loss with
-            {
-                Count = loss.Count with
-                {
-                    Estimate = commits < loss.Count.Commits ? estimate with { Confirmed = commits } : null,
-                },
-            };
-        }
-        return RefutedCount.Remove(
-            Raise(loss, commits, isExact, to, tables, databases),
-            isExact || loss.Count.ReachesEnd
-        );
-    }
-
-    /// <summary>
-    /// Checks for a count that ends before the last commit of a split. Its number does not show that: an export also
-    /// counts options and bookkeeping, which the count of the split leaves out.
-    /// </summary>
-    static bool LacksCommit(Loss loss, Lsn? to, Lsn lastCommit) => loss.Branch.Split is not null && to < lastCommit;
-
-    static Loss Raise(
-        Loss loss,
-        long commits,
-        bool isExact,
-        Lsn? to,
-        EquatableArray<LostTable> tables = default,
-        EquatableArray<string> databases = default
-    )
-    {
-        if (commits < loss.Count.Commits || (commits == 0 && !isExact && to is null))
-            return loss is { Count.Tables: [], Merges: [] }
-                ? loss with
-                {
-                    Count = loss.Count with { Tables = tables },
-                }
-                : loss;
-        var isSame = commits == loss.Count.Commits;
-        return loss with
-        {
-            Count = loss.Count with
-            {
-                Commits = commits,
-                Bookkeeping = isSame ? loss.Count.Bookkeeping : 0,
-                To = Later(loss.Count.To, to < loss.Fork ? loss.Fork : to),
-                ReachesEnd = isExact || (loss.Count.ReachesEnd && (isSame || to <= loss.Count.To)),
-                Tables = isSame || tables is [] ? Larger(loss.Count.Tables, tables) : tables,
-                Databases = isSame ? [.. loss.Count.Databases.Union(databases)] : databases,
-            },
-        };
-    }
-
-    /// <summary>Selects the list with more tables, or else more rows. The other may be of an earlier count.</summary>
-    static EquatableArray<LostTable> Larger(EquatableArray<LostTable> known, EquatableArray<LostTable> other) =>
-        new[] { known, other }.MaxBy(list => (list.Count, list.Sum(one => one.Inserted + one.Updated + one.Deleted)));
+    /// <summary>A server that has returned as a primary may have written more since it was counted.</summary>
+    static bool HasContinued(Loss earlier, Loss later) =>
+        later.Branch.Reached > earlier.Branch.Reached
+        && (earlier.Count.To is not { } counted || later.Branch.Reached > counted);
 
     /// <summary>
     /// Adds the minimum recovery point of the former primary, which streams again. A crashed primary that starts as a
@@ -217,7 +126,7 @@ internal static class LossEvidence
     /// </summary>
     public static Loss WithRecoveryPoint(this Loss loss, TimelineId timeline, Lsn point) =>
         loss.MayBeIdleCrash && timeline == loss.Timeline && point == loss.Fork
-            ? loss.WithCount(0, isExact: true, to: point)
+            ? loss.WithReadings(new LossReading(ReadingSource.Member, 0) { To = point, ReachesEnd = true })
             : loss;
 
     /// <summary>
@@ -232,7 +141,7 @@ internal static class LossEvidence
             .Where(wal => loss.Branch.Revert is null || wal.Comparison is not null)
             .OrderBy(wal => (wal.To ?? new(ulong.MaxValue), !wal.HasNoScript))
             .ToList();
-        var counted = recordings.Aggregate(own[false].Aggregate(loss, WithCountOf), WithWal);
+        var counted = loss.WithReadingsOf([.. own[false], .. recordings]);
         var exports = loss.Copies.Exports.Where(one => one.Host is not null);
         if (counted.IsCounted && CopyPolicy.FindBest(own[false]) is { } best)
             exports = exports.Append(best.ToExport());
@@ -263,42 +172,9 @@ internal static class LossEvidence
         }
     }
 
-    /// <summary>Adds the transactions that a copy of its branch has.</summary>
-    public static Loss WithCountOf(this Loss loss, SavedCopy copy)
-    {
-        if (loss.HasNoClientWorkInSplit() && ShowsNoOtherWork(copy, loss.Count))
-            return loss;
-        loss = loss with
-        {
-            Count = loss.Count with
-            {
-                Period = CommitPeriod.Covering(loss.Count.Period, copy.Period),
-                WithoutClientsTo = Later(loss.Count.WithoutClientsTo, copy.RulesOutClients ? copy.To : null),
-            },
-        };
-        var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Branch.Reached;
-        return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To)
-            .WithBookkeeping(copy.Bookkeeping, copy.Commits);
-    }
-
-    /// <summary>Checks for a second primary on which the count of its split has found no client's commit.</summary>
-    public static bool HasNoClientWorkInSplit(this Loss loss) =>
-        loss is { Branch.Split: not null, Count.Commits: 0, HasUncountedCommit: false };
-
-    /// <summary>
-    /// Only the count of a split recognises a merge, and the roles and definitions that an operator writes on a new
-    /// primary. But only an export can tell the options of a client from those of a fence, and where a merge came from.
-    /// </summary>
-    static bool ShowsNoOtherWork(SavedCopy copy, LossCount ofSplit) =>
-        copy is { Commits: > 0, MayHaveOptions: false }
-        && (
-            copy is { Tables: [] } or { HasOnlyMergesOfRival: true }
-            || (IsCountOfMerge(copy) && (ofSplit.ReachesEnd || copy.To <= ofSplit.To))
-        );
-
-    static bool IsCountOfMerge(SavedCopy copy) =>
-        copy.Kind is CopyKind.Count
-        && copy.Tables.Any(table => table.Name.StartsWith("primacy_merge.", StringComparison.Ordinal));
+    /// <summary>Adds what some copies of its branch have.</summary>
+    public static Loss WithReadingsOf(this Loss loss, IEnumerable<SavedCopy> copies) =>
+        loss.WithReadings(copies.Select(copy => copy.ToReading(loss)).OfType<LossReading>());
 
     /// <summary>Adds the results in some databases. A database that could not be read keeps its last result.</summary>
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)
@@ -308,15 +184,13 @@ internal static class LossEvidence
             .Concat(loss.Merges)
             .DistinctBy(one => one.Database);
         var merged = loss with { Merges = [.. all.OrderBy(one => one.Database, StringComparer.Ordinal)] };
-        foreach (var merge in merges)
-            merged = merged.WithCount(merge.Exported, isExact: false, to: merge.End is { } end ? Lsn.Parse(end) : null);
-        // The tables of a smaller count may lack a database that is still to be merged.
-        return merged.Count.Commits > loss.Count.Commits
-            ? merged with
+        return merged.WithReadings(
+            from merge in merges
+            select new LossReading(ReadingSource.Merge, merge.Exported)
             {
-                Count = merged.Count with { Tables = [] },
+                To = merge.End is { } end ? Lsn.Parse(end) : null,
             }
-            : merged;
+        );
     }
 
     /// <summary>
@@ -345,15 +219,6 @@ internal static class LossEvidence
             };
     }
 
-    /// <summary>Another count may have left those transactions out already.</summary>
-    static Loss WithBookkeeping(this Loss loss, long bookkeeping, long ofCommits) =>
-        loss.Count.Commits == ofCommits && bookkeeping > loss.Count.Bookkeeping
-            ? loss with
-            {
-                Count = loss.Count with { Bookkeeping = bookkeeping },
-            }
-            : loss;
-
     /// <summary>Replaces the estimated fork of a revert. A merge is known by its fork, which then stays.</summary>
     static Loss WithComparedFork(this Loss loss, IEnumerable<SavedCopy> copies) =>
         loss is { Branch.Revert: not null, Merges: [], Outcome: null }
@@ -362,7 +227,7 @@ internal static class LossEvidence
             ? loss with
             {
                 Fork = fork,
-                Count = new(),
+                Readings = [],
             }
             : loss;
 
@@ -377,18 +242,6 @@ internal static class LossEvidence
                 SeenAt = known.SeenAt,
             }
         );
-
-    /// <summary>WAL without a further commit extends the count, if it begins where that has ended.</summary>
-    static Loss WithWal(Loss loss, SavedCopy wal)
-    {
-        if (wal.LastCommit is not { } last || (loss.Count.To ?? loss.Fork) is not { } counted)
-            return loss;
-        if (last > counted)
-            return loss with { Count = loss.Count with { LastCommit = Later(loss.Count.LastCommit, last) } };
-        var isExact = wal.ReachesEnd && wal.To >= loss.Branch.Reached && wal.To >= counted;
-        var hasFork = wal.From <= counted && wal.Comparison is not { Fork: null };
-        return hasFork ? Raise(loss, loss.Count.Commits ?? 0, isExact, wal.To) : loss;
-    }
 
     static EquatableArray<LossExport> BestOfEachHost(IEnumerable<LossExport> exports) =>
         [

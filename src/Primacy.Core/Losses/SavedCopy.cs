@@ -101,6 +101,23 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     public LossExport ToExport() =>
         new(null, Path, Commits, Gap.Describe(Gaps)) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
 
+    /// <summary>Returns what it shows about the branch of a loss; null for WAL that was not read yet.</summary>
+    public LossReading? ToReading(Loss loss) =>
+        this switch
+        {
+            { Kind: not CopyKind.Wal } => ToCount(loss),
+            { LastCommit: null } => null,
+            // It may begin after the fork.
+            { Comparison: { Fork: null }, LastCommit: { } last } => LossReading.OfCommit(last),
+            _ => new(ReadingSource.Wal, null)
+            {
+                From = From,
+                To = To,
+                LastCommit = LastCommit,
+                ReachesEnd = ReachesEnd && To >= loss.Branch.Reached,
+            },
+        };
+
     /// <summary>
     /// Checks whether it has the branch of a loss. An export is only right for the fork it was made for.
     /// </summary>
@@ -118,6 +135,36 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         // The fork of a revert may be earlier than its estimate.
         return loss.Branch.Revert is null ? !(To < loss.Fork) : Comparison is not { IsContained: true };
     }
+
+    LossReading ToCount(Loss loss)
+    {
+        // The fork of a revert may yet move to before the start of an export.
+        var isComplete = Commits > 0 ? Databases.Count > 0 : RulesOutClients && loss.Branch.Revert is null;
+        return new(Kind is CopyKind.Count ? ReadingSource.Member : ReadingSource.Export, Commits)
+        {
+            Bound = isComplete ? CountBound.Exact : CountBound.Lower,
+            To = To,
+            // A count that was interrupted may have read all of the known WAL.
+            LastCommit = Kind is CopyKind.Count && loss.Branch.Reached > To ? loss.Branch.Reached : To,
+            ReachesEnd = ReachesEnd && Instance == loss.Instance && To >= loss.Branch.Reached,
+            Content = FindContent(),
+            Bookkeeping = Bookkeeping,
+            Period = Period,
+            Tables = Tables,
+            Databases = Databases,
+        };
+    }
+
+    ReadingContent FindContent() =>
+        this switch
+        {
+            { Commits: 0 } or { MayHaveOptions: true } => ReadingContent.Any,
+            { Tables: [] } or { HasOnlyMergesOfRival: true } => ReadingContent.NoOwnRows,
+            { Kind: CopyKind.Count } when Tables.Any(IsOfMerge) => ReadingContent.Merge,
+            _ => ReadingContent.Any,
+        };
+
+    static bool IsOfMerge(LostTable table) => table.Name.StartsWith("primacy_merge.", StringComparison.Ordinal);
 
     /// <summary>
     /// Timeline numbers repeat. A server that was gone before its history was read has still shown a position, and its

@@ -88,7 +88,7 @@ internal sealed class LossEvidenceReader(
             )
                 continue;
             using var deadline = new Deadline(Timeout, time, cancellation);
-            Update(one => counts.Where(count => count.IsOf(one)).Aggregate(one, LossEvidence.WithCountOf));
+            Update(one => one.WithReadingsOf(counts.Where(count => count.IsOf(one))));
             if (loss is { Branch.LowestSetting: CommitSetting.Unknown, Branch.Split: null })
             {
                 var lowest = await ReadSettingAsync(settings, deadline.Token);

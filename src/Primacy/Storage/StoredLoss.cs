@@ -5,6 +5,10 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace Primacy.Storage;
 
+/// <summary>A loss. Its count follows from its readings, and is written only for earlier versions.</summary>
+/// <param name="Readings">Null if there are none, and up to version 0.9.</param>
+/// <param name="Estimate">Null after version 0.9.</param>
+/// <param name="WithoutClientsTo">Null after version 0.9.</param>
 /// <param name="OnlyExport">The only export of version 0.3; null since then.</param>
 internal sealed record StoredLoss(
     string Instance,
@@ -62,7 +66,23 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Security = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] int WaitingSessions = 0
+    [property: JsonIgnore(Condition = WhenWritingDefault)] int WaitingSessions = 0,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<StoredLossReading>? Readings = null
+);
+
+internal sealed record StoredLossReading(
+    ReadingSource Source,
+    [property: JsonIgnore(Condition = WhenWritingNull)] long? Commits = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] CountBound Bound = default,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? From = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? To = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? LastCommit = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool ReachesEnd = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] ReadingContent Content = default,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long Bookkeeping = 0,
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<StoredLostTable>? Tables = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<string>? Databases = null
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);

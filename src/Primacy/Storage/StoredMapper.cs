@@ -35,11 +35,13 @@ internal static partial class StoredMapper
     [MapNestedProperties(nameof(Loss.Count))]
     [MapNestedProperties(nameof(Loss.Copies))]
     [MapperIgnoreTarget(nameof(StoredLoss.OnlyExport))]
+    [MapperIgnoreTarget(nameof(StoredLoss.Estimate))]
+    [MapperIgnoreTarget(nameof(StoredLoss.WithoutClientsTo))]
     public static partial StoredLoss ToStored(this Loss loss);
 
     [MapPropertyFromSource(nameof(Loss.Outcome), Use = nameof(OutcomeOf))]
     [MapPropertyFromSource(nameof(Loss.Branch))]
-    [MapPropertyFromSource(nameof(Loss.Count))]
+    [MapPropertyFromSource(nameof(Loss.Readings), Use = nameof(ReadingsOf))]
     [MapPropertyFromSource(nameof(Loss.Copies))]
     [MapperIgnoreTarget(nameof(Loss.IsKeptReplaced))]
     [MapperIgnoreTarget(nameof(Loss.IsInUse))]
@@ -278,6 +280,30 @@ internal static partial class StoredMapper
     private static partial LossCopies ToCopies(StoredLoss stored);
 
     private static partial LossExport ToExport(StoredLossExport stored);
+
+    [MapProperty(nameof(LossReading.Tables), nameof(StoredLossReading.Tables), Use = nameof(NullIfNoTable))]
+    private static partial StoredLossReading ToStored(LossReading reading);
+
+    [MapPropertyFromSource(nameof(LossReading.Tables), Use = nameof(TablesOf))]
+    private static partial LossReading ToReading(StoredLossReading stored);
+
+    private static partial StoredLostTable ToStored(LostTable table);
+
+    private static partial LostTable ToTable(StoredLostTable stored);
+
+    static IReadOnlyList<StoredLossReading>? ToStored(EquatableArray<LossReading> readings) =>
+        NullIfEmpty(readings, ToStored);
+
+    [UserMapping(Default = false)]
+    static IReadOnlyList<StoredLostTable>? NullIfNoTable(EquatableArray<LostTable> tables) =>
+        NullIfEmpty(tables, ToStored);
+
+    [UserMapping(Default = false)]
+    static EquatableArray<LostTable> TablesOf(StoredLossReading stored) => [.. (stored.Tables ?? []).Select(ToTable)];
+
+    [UserMapping(Default = false)]
+    static EquatableArray<LossReading> ReadingsOf(StoredLoss stored) =>
+        [.. (stored.Readings ?? FormerReadings.Of(stored)).Select(ToReading)];
 
     static LossOutcome? OutcomeOf(StoredLoss stored) =>
         stored.OutcomeText is { } text ? new(stored.OutcomeKind ?? LossEnding.Accepted, text) : null;

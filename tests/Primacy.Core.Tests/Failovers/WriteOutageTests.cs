@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Xunit;
 using static Primacy.Incidents.IncidentGroupTests;
 
@@ -27,12 +28,7 @@ public sealed class WriteOutageTests
         var loss = incident.Loss! with { Branch = incident.Loss.Branch with { SeenAt = At(100) } };
         var exported = loss with
         {
-            Count = new()
-            {
-                Commits = 9,
-                ReachesEnd = true,
-                Period = new(At(6), At(120)),
-            },
+            Readings = [TestReadings.Export(9, reachesEnd: true) with { Period = new(At(6), At(120)) }],
         };
 
         Assert.Equal((40, "UpTo"), Measure(Observed(5, 140), incident with { Loss = loss }));

@@ -302,12 +302,7 @@ public sealed class PageLimitTests
     /// <summary>Counts the lost commits, and then saves them.</summary>
     void CountLoss()
     {
-        Update(loss =>
-            loss with
-            {
-                Count = new() { Commits = 30, ReachesEnd = true },
-            }
-        );
+        Update(loss => loss with { Readings = [TestReadings.Export(30, reachesEnd: true)] });
         Update(loss => loss with { Copies = loss.Copies with { Exports = [new(null, "export", 30, [])] } });
 
         void Update(Func<Loss, Loss> change)

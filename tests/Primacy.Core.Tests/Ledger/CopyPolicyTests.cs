@@ -29,13 +29,13 @@ public sealed class CopyPolicyTests
         var end = new Gap(GapKind.UnknownEnd, "a", "The recording ended early.");
         var export = Export with { Gaps = [end] };
         var loss = new Loss(new("a"), new("b"), new(3), new(0x5000));
-        var exact = loss.WithCount(5, isExact: true);
-        var uncounted = exact with { Count = exact.Count with { LastCommit = new(0x6000) } };
+        var exact = loss.Counted(5, isExact: true);
+        var uncounted = exact.WithCommitAt(new(0x6000));
         var unflushed = exact with { Branch = new() { LowestSetting = CommitSetting.Off } };
 
         Assert.True(CopyPolicy.IsProvenComplete(export, exact));
-        Assert.False(CopyPolicy.IsProvenComplete(export, loss.WithCount(5, isExact: false)));
-        Assert.False(CopyPolicy.IsProvenComplete(export, loss.WithCount(6, isExact: true)));
+        Assert.False(CopyPolicy.IsProvenComplete(export, loss.Counted(5, isExact: false)));
+        Assert.False(CopyPolicy.IsProvenComplete(export, loss.Counted(6, isExact: true)));
         Assert.False(CopyPolicy.IsProvenComplete(export, uncounted));
         Assert.False(CopyPolicy.IsProvenComplete(export, unflushed));
         Assert.False(CopyPolicy.IsProvenComplete(export with { Gaps = [end, Gap.Unknown("More.")] }, exact));

@@ -11,7 +11,7 @@ public sealed class DismissalTests
     {
         Branch = new() { Reached = new(0x5000) },
     };
-    static readonly Loss Saved = Unknown.WithCount(40, isExact: true) with
+    static readonly Loss Saved = Unknown.Counted(40, isExact: true) with
     {
         Copies = Unknown.Copies with { Exports = [new(null, "rows", 40, [])] },
     };
@@ -23,10 +23,7 @@ public sealed class DismissalTests
 
         Assert.Null(Unknown.FindCountToConfirm());
         Assert.Equal(0, (Unknown with { IsEscalated = true }).FindCountToConfirm());
-        Assert.Equal(
-            0,
-            (Unknown with { Count = Unknown.Count with { LastCommit = new(0x5100) } }).FindCountToConfirm()
-        );
+        Assert.Equal(0, Unknown.WithCommitAt(new(0x5100)).FindCountToConfirm());
         Assert.Equal(40, Saved.FindCountToConfirm());
         Assert.Equal(10, merged.FindCountToConfirm());
     }
@@ -34,7 +31,7 @@ public sealed class DismissalTests
     [Fact]
     public void Loss_ExceedsItsFirstNotification_OnlyIfCommitsAreFoundAfterIt()
     {
-        var pending = Count(Open(Unknown.WithCount(3, isExact: false)), 7);
+        var pending = Count(Open(Unknown.Counted(3, isExact: false)), 7);
         var firing = pending with { Incidents = [pending.Incidents[0] with { Phase = IncidentPhase.Firing }] };
 
         Assert.False(Count(firing, 7).Losses[0].ExceedsFirstNotification());
@@ -42,7 +39,7 @@ public sealed class DismissalTests
         Assert.True(Count(Dismiss(firing), 8).Losses[0].ExceedsFirstNotification());
 
         static LossLedger Count(LossLedger ledger, long commits) =>
-            ledger.Update(ledger.Incidents[0].Key, loss => loss.WithCount(commits, isExact: false));
+            ledger.Update(ledger.Incidents[0].Key, loss => loss.Counted(commits, isExact: false));
     }
 
     [Fact]

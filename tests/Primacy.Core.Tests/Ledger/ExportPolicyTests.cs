@@ -131,7 +131,7 @@ public sealed class ExportPolicyTests
     {
         var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", new(0x5000));
         var export = new LossExport(null, "rows", 5, ["A gap."]) { HasAllRows = hasAllRows };
-        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)).WithCount(5, isExact: true) with
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)).Counted(5, isExact: true) with
         {
             Copies = new() { Exports = [export], Recording = new(null, "wal", null) },
         };

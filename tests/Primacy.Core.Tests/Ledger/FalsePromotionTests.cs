@@ -46,7 +46,7 @@ public sealed class FalsePromotionTests
         Promote("b", "0/5000", "lsn=0/5100", "lsn=0/5200");
         var loss = Assert.Single(_cluster.Ledger.Losses);
 
-        var recorded = loss with { Count = loss.Count with { LastCommit = new(0x5180) } };
+        var recorded = loss.WithCommitAt(new(0x5180));
 
         Assert.Equal(Severity.Critical, LossDescription.VerdictOf(recorded).Severity);
     }
@@ -56,7 +56,7 @@ public sealed class FalsePromotionTests
     {
         Promote("b", "0/5000", "lsn=0/5100", "lsn=0/5200");
 
-        var loss = Assert.Single(_cluster.Ledger.Losses).WithCount(0, isExact: false, to: new(0x5200));
+        var loss = Assert.Single(_cluster.Ledger.Losses).Counted(0, isExact: false, to: new(0x5200));
 
         Assert.EndsWith(
             "No client had committed on b until the last probe.",

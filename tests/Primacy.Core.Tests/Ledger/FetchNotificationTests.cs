@@ -142,8 +142,8 @@ public sealed class FetchNotificationTests
     {
         MergeInPart(76);
 
-        Update(loss => loss.WithCount(100, isExact: false));
-        Update(loss => loss.WithCount(104, isExact: false));
+        Update(loss => loss.Counted(100, isExact: false));
+        Update(loss => loss.Counted(104, isExact: false));
         Decode(104);
 
         Assert.Equal(["Changed Critical: At least 41 transactions of a are missing on b."], Notified);
@@ -216,7 +216,7 @@ public sealed class FetchNotificationTests
                 Newest.Loss! with
                 {
                     Branch = Newest.Loss!.Branch with { Reached = new Lsn(0x100_0000) },
-                    Count = new() { LastCommit = new(0x5200) },
+                    Readings = [LossReading.OfCommit(new(0x5200))],
                 }
             )
         );
@@ -250,13 +250,13 @@ public sealed class FetchNotificationTests
     [Fact]
     public void AdviceOfAMerge_AfterTheRestWasRead_IsNoLongerShown()
     {
-        Change(loss => loss.WithCount(2, isExact: false, to: new(0x5200)));
+        Change(loss => loss.Counted(2, isExact: false, to: new(0x5200)));
         Wait(5);
         Change(loss => loss.WithMerges([new("shop", default, Carried: 2, Held: 0, Exported: 2)]));
         var merged = _cluster.Ledger.Incidents[0];
         Assert.Contains("rescue its rows", Shown(), StringComparison.Ordinal);
 
-        Change(loss => loss.WithCount(2, isExact: true));
+        Change(loss => loss.Counted(2, isExact: true));
 
         Assert.Equal("The merge has brought back 2 transactions of a.", Shown());
 
@@ -316,13 +316,15 @@ public sealed class FetchNotificationTests
     public void Loss_OfThePresentPrimary_IsNamedByItsTimeline() =>
         Assert.Equal(
             "At least 6 transactions of timeline 2 are missing on a.",
-            LossDescription.AmountOf(new(new("a"), new("a"), new(2), new(0x5000)) { Count = new() { Commits = 6 } })
+            LossDescription.AmountOf(
+                new(new("a"), new("a"), new(2), new(0x5000)) { Readings = [TestReadings.Export(6)] }
+            )
         );
 
     void MergeInPart(int counted)
     {
         Update(loss =>
-            loss.WithCount(counted, isExact: false, to: new(0x5100)) with
+            loss.Counted(counted, isExact: false, to: new(0x5100)) with
             {
                 Copies = loss.Copies with { Exports = [new(null, "rows", 76, [])] },
             }
@@ -343,13 +345,13 @@ public sealed class FetchNotificationTests
     {
         _cluster.Apply(_cluster.Ledger.WithReading(true));
         Update(loss => loss with { Copies = loss.Copies with { Recording = new(null, "wal", null) } });
-        Update(loss => loss with { Count = loss.Count with { LastCommit = new(0x5200) } });
+        Update(loss => loss.WithCommitAt(new(0x5200)));
     }
 
     void Decode(int commits)
     {
         Update(loss =>
-            loss.WithCount(commits, isExact: true, to: new(0x5200)) with
+            loss.Counted(commits, isExact: true, to: new(0x5200)) with
             {
                 Copies = loss.Copies with { Exports = [new(null, "rows", commits, [])] },
             }

@@ -30,7 +30,7 @@ public sealed class FetchPolicyTests
     [Fact]
     public void UnsavedCommit_OpensAMergedLossAgain_AndIsStillFetchedForADismissedOne()
     {
-        var (commit, counted) = (new Lsn(0x800), _loss.WithCount(1, isExact: false, to: new Lsn(0x600)));
+        var (commit, counted) = (new Lsn(0x800), _loss.Counted(1, isExact: false, to: new Lsn(0x600)));
         var open = new LossLedger("orders", [], DateTimeOffset.UnixEpoch).Add(counted);
         var key = open.Incidents[0].Key;
         var merged = open.Update(key, one => one.WithMerges([new LossMerge("shop", default, 1, 0, 1)]));
@@ -49,7 +49,7 @@ public sealed class FetchPolicyTests
     [InlineData(0xA00, false)]
     public void CutOffWal_OpensADismissedLoss_OnlyBeyondItsCount(ulong counted, bool opens)
     {
-        var open = new LossLedger("orders", [], default).Add(_loss.WithCount(1, isExact: false, to: new Lsn(counted)));
+        var open = new LossLedger("orders", [], default).Add(_loss.Counted(1, isExact: false, to: new Lsn(counted)));
         var cutOff = _kept with { IsLeftover = true, Ending = BranchEnding.EndOfFile, LastCommit = new Lsn(0x800) };
 
         var ledger = FetchPolicy.AddContinuation(open.Dismiss(open.Incidents[0].Key, ""), _loss, cutOff);
@@ -107,7 +107,7 @@ public sealed class FetchPolicyTests
         var merged = _loss with
         {
             Outcome = new(LossEnding.Merged, ""),
-            Count = _loss.Count with { To = new Lsn(0x700) },
+            Readings = [TestReadings.Export(1, to: new Lsn(0x700))],
         };
 
         Assert.True(FetchPolicy.Adds(found, _loss, [recording]));
@@ -121,6 +121,6 @@ public sealed class FetchPolicyTests
         Assert.True(FetchPolicy.Adds(found, lacking, [recording with { ReachesEnd = true }]));
         Assert.False(FetchPolicy.Adds(found, lacking, [recording with { ReachesEnd = true, HasEarlierWal = true }]));
         Assert.True(FetchPolicy.Adds(found, merged, []));
-        Assert.False(FetchPolicy.Adds(found, merged with { Count = merged.Count with { To = found.LastCommit } }, []));
+        Assert.False(FetchPolicy.Adds(found, merged.Counted(2, isExact: false, to: found.LastCommit), []));
     }
 }

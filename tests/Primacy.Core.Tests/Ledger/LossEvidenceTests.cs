@@ -20,12 +20,12 @@ public sealed class LossEvidenceTests
     public void Tables_OfAnEarlierCount_GiveWayToAsManyWithMoreRows()
     {
         var all = Orders with { Inserted = 9 };
-        var raised = Observed.WithCount(7, isExact: false, [Orders]).WithCount(9, isExact: false);
+        var raised = Observed.Counted(7, isExact: false, [Orders]).Counted(9, isExact: false);
 
-        var exported = raised.WithCount(9, isExact: true, [all]);
+        var exported = raised.Counted(9, isExact: true, [all]);
 
         Assert.Equal(all, Assert.Single(exported.Count.Tables));
-        Assert.Equal(exported, exported.With(raised));
+        Assert.Equal(exported, exported.Join(raised));
     }
 
     [Fact]
@@ -41,11 +41,11 @@ public sealed class LossEvidenceTests
         {
             Branch = Unknown.Branch with { Reached = new(0x5100) },
             Copies = Unknown.Copies with { Holders = [new("c")], Failure = "No space." },
-            Count = Unknown.Count with { Commits = 7 },
+            Readings = [TestReadings.Export(7)],
         };
         var expected = one with
         {
-            Count = one.Count with { Commits = 7 },
+            Readings = [TestReadings.Export(7)],
             Copies = one.Copies with { Failure = "No space." },
         };
 
@@ -54,14 +54,14 @@ public sealed class LossEvidenceTests
             {
                 Copies = expected.Copies with { Holders = [new("a"), new("c")] },
             },
-            one.With(other)
+            one.Join(other)
         );
         Assert.Equal(
             expected with
             {
                 Copies = expected.Copies with { Holders = [new("c"), new("a")] },
             },
-            other.With(one)
+            other.Join(one)
         );
     }
 
@@ -70,8 +70,8 @@ public sealed class LossEvidenceTests
     [InlineData(7, false)]
     public void AccountThatFindsNothing_ClosesNoCountedLoss(int commits, bool isClosed)
     {
-        var combined = (Unknown with { Count = Unknown.Count with { Commits = commits } }).With(
-            Unknown.WithCount(0, isExact: true)
+        var combined = (Unknown with { Readings = [TestReadings.Export(commits)] }).Join(
+            Unknown.Counted(0, isExact: true)
         );
 
         Assert.Equal(isClosed, combined.FindOutcome() is not null);
@@ -91,15 +91,10 @@ public sealed class LossEvidenceTests
         bool endsExact
     )
     {
-        var loss = Unknown.WithCount(7, wasExact, [Orders]).WithCount(count, isExact);
+        var loss = Unknown.Counted(7, wasExact, [Orders]).Counted(count, isExact);
 
-        Assert.Equal(
-            Unknown with
-            {
-                Count = Unknown.Count with { Commits = total, ReachesEnd = endsExact, Tables = [Orders] },
-            },
-            loss
-        );
+        Assert.Equal((total, endsExact), (loss.Count.Commits, loss.Count.ReachesEnd));
+        Assert.Equal([Orders], loss.Count.Tables);
     }
 
     [Theory]
@@ -114,16 +109,16 @@ public sealed class LossEvidenceTests
         bool isClosed
     )
     {
-        var split = Observed.WithEstimate(11, lastCommit: new(0x5100), isExact: true, to: new(0x5200));
-        var export = Observed.WithCount(5, isExact: false, [Orders], isComplete ? ["shop"] : [], new(end));
-        var rescue = Observed.WithCount(rescued, isExact: false);
+        var split = Observed.Compared(11, lastCommit: new(0x5100), isExact: true, to: new(0x5200));
+        var export = Observed.Counted(5, isExact: false, [Orders], isComplete ? ["shop"] : [], new(end));
+        var rescue = Observed.Counted(rescued, isExact: false);
         LossMerge merge = new("shop", DateTimeOffset.UnixEpoch, Carried: 5, Held: 0, Exported: 5);
 
         Assert.All(
             [
-                split.With(rescue).With(export),
-                export.With(split).With(rescue),
-                split.With(export).With(rescue).With(split),
+                split.Join(rescue).Join(export),
+                export.Join(split).Join(rescue),
+                split.Join(export).Join(rescue).Join(split),
             ],
             loss => Assert.Equal(isClosed, loss.WithMerges([merge]).FindOutcome() is not null)
         );
@@ -134,9 +129,9 @@ public sealed class LossEvidenceTests
     [InlineData(true)]
     public void Split_WithoutClientCommits_IsALossOnlyIfItsExportHasAnOptionOfAClient(bool hasOption)
     {
-        var split = (Observed with { Branch = Observed.Branch with { Split = "split" } }).WithCount(0, isExact: true);
+        var split = Observed.Compared(0, lastCommit: null, isExact: true, to: new(0x5200));
 
-        var loss = split.WithCountOf(Export("a", 1) with { Commits = 1, Tables = [], MayHaveOptions = hasOption });
+        var loss = split.WithReadingsOf([Export("a", 1) with { Commits = 1, Tables = [], MayHaveOptions = hasOption }]);
 
         Assert.Equal(hasOption, loss.FindOutcome() is null);
     }
@@ -145,15 +140,15 @@ public sealed class LossEvidenceTests
     public void Split_WithACommitAfterItsExport_StaysOpenAlthoughTheirCountsAreEqual()
     {
         var split = Observed with { Branch = Observed.Branch with { Split = "split" } };
-        var counted = split.WithEstimate(11, lastCommit: new(0x5180), isExact: true, to: new(0x5200));
-        var exported = split.WithCount(11, isExact: false, [Orders], ["shop"], new(0x5100));
+        var counted = split.Compared(11, lastCommit: new(0x5180), isExact: true, to: new(0x5200));
+        var exported = split.Counted(11, isExact: false, [Orders], ["shop"], new(0x5100));
         LossMerge early = new("shop", DateTimeOffset.UnixEpoch, Carried: 10, Held: 0, Exported: 11, "0/5100")
         {
             Listed = 1,
         };
         var late = early with { Carried = 11, Exported = 12, End = "0/5200" };
 
-        foreach (var loss in (Loss[])[counted.With(exported), exported.With(counted).With(counted)])
+        foreach (var loss in (Loss[])[counted.Join(exported), exported.Join(counted).Join(counted)])
         {
             Assert.False(loss.WithMerges([early]).IsMerged);
             Assert.NotNull(loss.WithMerges([early]).WithMerges([late]).FindOutcome());
@@ -163,7 +158,7 @@ public sealed class LossEvidenceTests
     [Fact]
     public void Loss_WithListedTransactions_CountsThemOnceForAllDatabases()
     {
-        var loss = Observed.WithCount(7, isExact: true, to: new(0x5200));
+        var loss = Observed.Counted(7, isExact: true, to: new(0x5200));
         LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, Carried: 2, Held: 0, Exported: 7) { Listed = 2 };
 
         var partly = loss.WithMerges([shop, shop with { Database = "billing" }]);
@@ -176,8 +171,8 @@ public sealed class LossEvidenceTests
     public void ExactCount_IsALowerBoundAgain_AfterTheServerHasReturnedAsAPrimary() =>
         Assert.False(
             Observed
-                .WithCount(7, isExact: true)
-                .With(Observed with { Branch = Observed.Branch with { Reached = new(0x5300) } })
+                .Counted(7, isExact: true)
+                .Join(Observed with { Branch = Observed.Branch with { Reached = new(0x5300) } })
                 .IsExact
         );
 
@@ -187,7 +182,7 @@ public sealed class LossEvidenceTests
     [InlineData(false, false, " Commits that the export lacks cannot be ruled out.")]
     public void Merge_EndsWithItsLastDatabase_AndClosesOnlyAnExactLoss(bool isExact, bool hasCopy, string rest)
     {
-        var loss = Unknown.WithCount(7, isExact) with
+        var loss = Unknown.Counted(7, isExact) with
         {
             Copies = Unknown.Copies with { Holders = hasCopy ? [new("a")] : [] },
         };
@@ -212,8 +207,8 @@ public sealed class LossEvidenceTests
     )
     {
         var loss = Unknown
-            .WithCount(7, isExact: false, [Orders], [.. databases.Split(' ', StringSplitOptions.RemoveEmptyEntries)])
-            .WithCount(laterCount, isExact: true);
+            .Counted(7, isExact: false, [Orders], [.. databases.Split(' ', StringSplitOptions.RemoveEmptyEntries)])
+            .Counted(laterCount, isExact: true);
 
         var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 4, Held: 0, laterCount)]);
 
@@ -232,7 +227,7 @@ public sealed class LossEvidenceTests
     [InlineData(false, false, "Compare the last moments with the records of the application")]
     public void Merge_OfALowerBound_StillHasANextStep(bool isExact, bool hasCopy, string next)
     {
-        var loss = Unknown.WithCount(7, isExact) with
+        var loss = Unknown.Counted(7, isExact) with
         {
             Copies = Unknown.Copies with { Holders = hasCopy ? [new("a")] : [] },
         };
@@ -258,10 +253,10 @@ public sealed class LossEvidenceTests
     {
         var recorded = Observed.WithCopies([Export("a", 3)]);
 
-        var rescued = recorded.With(
+        var rescued = recorded.Join(
             Observed with
             {
-                Count = Observed.Count with { Commits = 9 },
+                Readings = [TestReadings.Export(9)],
                 Copies = Observed.Copies with { Exports = [new("host", "$(x)", 9, [])] },
             }
         );
@@ -339,7 +334,7 @@ public sealed class LossEvidenceTests
     public void SynchronousCommitOff_MakesEveryCountALowerBound() =>
         Assert.Null(
             (Observed with { Branch = Observed.Branch with { LowestSetting = CommitSetting.Off } })
-                .WithCount(0, isExact: true)
+                .Counted(0, isExact: true)
                 .FindOutcome()
         );
 

@@ -231,7 +231,7 @@ public sealed class LossLedgerTests
     {
         FailOver(Ahead);
         var (first, again) = (
-            Newest.WithCount(7, isExact: true),
+            Newest.Counted(7, isExact: true),
             Newest with
             {
                 Branch = Newest.Branch with { Reached = new(reached) },
@@ -240,7 +240,7 @@ public sealed class LossLedgerTests
         Dismiss();
 
         Assert.Equal(hasGrown, _cluster.Ledger.Add(again).Incidents.Count == 2);
-        Assert.Equal(hasGrown, !first.With(again).IsExact);
+        Assert.Equal(hasGrown, !first.Join(again).IsExact);
     }
 
     [Fact]
@@ -311,7 +311,7 @@ public sealed class LossLedgerTests
         var loss = Newest.WithRecoveryPoint(new(timeline), new(point));
 
         Assert.Equal(isProven, loss.FindOutcome() is not null);
-        Assert.Null((loss with { Count = loss.Count with { LastCommit = new(0x5100) } }).FindOutcome());
+        Assert.Null(loss.WithCommitAt(new(0x5100)).FindOutcome());
         Assert.Null((loss with { Branch = loss.Branch with { LowestSetting = CommitSetting.Off } }).FindOutcome());
     }
 
@@ -347,7 +347,7 @@ public sealed class LossLedgerTests
             loss =>
                 loss with
                 {
-                    Count = loss.Count with { Commits = 3 },
+                    Readings = [TestReadings.Export(3)],
                     Copies = loss.Copies with { Exports = [new(null, "x", 3, [])] },
                 }
         );
@@ -391,9 +391,9 @@ public sealed class LossLedgerTests
         FailOver(Old);
         var empty = new Loss(new("host"), new("b"), new(3), null)
         {
-            Count = new() { Commits = 0, ReachesEnd = true },
+            Readings = [TestReadings.Export(0, reachesEnd: true)],
         };
-        var invented = empty with { Timeline = new(77), Count = empty.Count with { Commits = 1 } };
+        var invented = empty with { Timeline = new(77), Readings = [TestReadings.Export(1, reachesEnd: true)] };
 
         var ledger = _cluster.Ledger.AddRescue(empty, _cluster.View).AddRescue(invented, _cluster.View);
 
@@ -444,10 +444,7 @@ public sealed class LossLedgerTests
         FailOver(Old);
         Dismiss();
 
-        var ledger = _cluster.Ledger.Update(
-            Incidents[0].Key,
-            loss => loss with { Count = loss.Count with { LastCommit = new(0x5100) } }
-        );
+        var ledger = _cluster.Ledger.Update(Incidents[0].Key, loss => loss.WithCommitAt(new(0x5100)));
 
         Assert.Null(Assert.Single(ledger.AddShared(Newest.AsSharedBy("r1")).Losses).Outcome);
     }
@@ -521,7 +518,7 @@ public sealed class LossLedgerTests
     [InlineData(1, true)]
     public void Merge_OfAllButOneTransaction_ClosesTheLossIfThatIsSkipped(int skipped, bool isClosed)
     {
-        var loss = new Loss(new("a"), new("b"), new TimelineId(3), new Lsn(0x5000)).WithCount(7, isExact: true);
+        var loss = new Loss(new("a"), new("b"), new TimelineId(3), new Lsn(0x5000)).Counted(7, isExact: true);
 
         var merged = loss.WithMerges([new("shop", default, Carried: 6, Held: 0, Exported: 7, Skipped: skipped)]);
 
@@ -568,13 +565,14 @@ public sealed class LossLedgerTests
     {
         var rescue = new Loss(new("host"), new("b"), new TimelineId(3), new Lsn(0x5000))
         {
-            Count = new()
-            {
-                Commits = commits,
-                ReachesEnd = true,
-                Tables = [Orders],
-                Databases = [Orders.Database],
-            },
+            Readings =
+            [
+                TestReadings.Export(commits, reachesEnd: true) with
+                {
+                    Tables = [Orders],
+                    Databases = [Orders.Database],
+                },
+            ],
         };
         _cluster.Apply(_cluster.Ledger.AddRescue(rescue, _cluster.View));
     }

@@ -12,7 +12,7 @@ public sealed class LossStateTests
         var loss = new Loss(new("a"), new("b"), new(3), new(0x5000))
         {
             Branch = new() { SeenAt = at },
-            Count = new() { Commits = 7 },
+            Readings = [TestReadings.Export(7)],
             Merges = [new("shop", at.AddHours(1), 7, 0, 7)],
         };
 
@@ -30,11 +30,11 @@ public sealed class LossStateTests
     {
         var possible = new Loss(new("a"), new("b"), new(3), new(0x5000));
         var unread = possible with { Branch = new() { Reached = new(0x5400) } };
-        var recorded = unread with { Count = new() { LastCommit = new(0x5200) } };
-        var counted = recorded.WithCount(2, isExact: false, to: new(0x5200));
+        var recorded = unread with { Readings = [LossReading.OfCommit(new(0x5200))] };
+        var counted = recorded.Counted(2, isExact: false, to: new(0x5200));
         var merged = counted.WithMerges([new("shop", default, Carried: 2, Held: 0, Exported: 2)]);
-        var read = merged.WithCount(2, isExact: false, to: new(0x5400));
-        Loss[] steps = [possible, unread, recorded, counted, merged, read, read.WithCount(2, isExact: true)];
+        var read = merged.Counted(2, isExact: false, to: new(0x5400));
+        Loss[] steps = [possible, unread, recorded, counted, merged, read, read.Counted(2, isExact: true)];
 
         Assert.Equal(Enum.GetValues<LossState>(), steps.Select(loss => loss.State));
     }

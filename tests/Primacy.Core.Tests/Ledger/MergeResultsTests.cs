@@ -122,5 +122,5 @@ public sealed class MergeResultsTests
                 SeenAt = At(minute - 1),
                 Revert = new(At(minute), null),
             },
-        }.WithCount(commits, isExact: true, to: Lsn.Parse(end));
+        }.Counted(commits, isExact: true, to: Lsn.Parse(end));
 }

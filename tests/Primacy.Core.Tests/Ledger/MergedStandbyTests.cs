@@ -17,7 +17,7 @@ public sealed class MergedStandbyTests
     public void DivergedStandby_IsOnlyRebuiltAfterTheMergeOfItsWholeBranch(ulong fork, bool isExact, string next)
     {
         var incident = LossOf(0, "db1", timeline: 1);
-        var loss = incident.Loss!.WithCount(7, isExact).WithMerges([new("shop", At(1), 7, Held: 0, Exported: 7)]);
+        var loss = incident.Loss!.Counted(7, isExact).WithMerges([new("shop", At(1), 7, Held: 0, Exported: 7)]);
         var branch = new DivergedMember
         {
             Instance = new("db1"),

@@ -30,7 +30,7 @@ sealed class ModelOperator(LedgerHistory history)
         var report = new Loss(new("host"), new(history.Primary.Name), server.Lineage.Timeline, fork)
         {
             Branch = new() { System = view.System },
-            Count = new() { Commits = commits.Length, ReachesEnd = true },
+            Readings = [TestReadings.Export(commits.Length, reachesEnd: true)],
             Copies = new() { Exports = commits is [] ? [] : [new(server.Name, path, commits.Length, [])] },
         };
         if (!replica.IsRunning || !replica.Service.Ledger.Admits(report, view))

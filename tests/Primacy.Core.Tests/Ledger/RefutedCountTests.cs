@@ -11,7 +11,7 @@ public sealed class RefutedCountTests
         Branch = new() { Reached = new(0x5200), Split = "split" },
     };
 
-    static readonly Loss Estimated = Split.WithEstimate(5, lastCommit: new(0x5100), isExact: false, to: new(0x5100));
+    static readonly Loss Estimated = Split.Compared(5, lastCommit: new(0x5100), isExact: false, to: new(0x5100));
 
     static readonly SavedCopy Wal = new(CopyKind.Wal, new("a"), "wal", new(0x5000))
     {
@@ -51,9 +51,9 @@ public sealed class RefutedCountTests
         Assert.True(loss.Missing > 0);
 
         Loss AddOlder(Loss known) =>
-            known.WithEstimate(5, new(0x5100), isExact: false, to: hasOlderAnEnd ? new(0x5100) : null);
+            known.Compared(5, new(0x5100), isExact: false, to: hasOlderAnEnd ? new(0x5100) : null);
 
-        static Loss AddNewer(Loss known) => known.WithEstimate(1, new(0x5400), isExact: true, to: new(0x5400));
+        static Loss AddNewer(Loss known) => known.Compared(1, new(0x5400), isExact: true, to: new(0x5400));
     }
 
     [Fact]
@@ -64,12 +64,12 @@ public sealed class RefutedCountTests
         Assert.All(
             [
                 refuted,
-                refuted.With(Estimated),
-                Estimated.With(refuted),
-                refuted.With(Estimated.WithCount(2, isExact: false, to: new(0x5080))),
-                refuted.WithEstimate(5, lastCommit: new(0x5100), isExact: false, to: null),
+                refuted.Join(Estimated),
+                Estimated.Join(refuted),
+                refuted.Join(Estimated.WithReadingsOf([Interrupted with { Commits = 2, To = new(0x5080) }])),
+                refuted.Compared(5, lastCommit: new(0x5100), isExact: false, to: null),
                 Estimated.WithCopies([Export with { To = new(0x5200) }, Wal]),
-                refuted.With(Split.WithCountOf(Interrupted)),
+                refuted.Join(Split.WithReadingsOf([Interrupted])),
                 Split.WithCopies([Interrupted, Export, Wal]),
                 Split.WithCopies([Wal]).WithCopies([Interrupted, Wal]).WithCopies([Export, Interrupted, Wal]),
             ],
@@ -96,10 +96,10 @@ public sealed class RefutedCountTests
                 Estimated.WithCopies([Export with { RulesOutClients = false }, Wal]),
                 Estimated.WithCopies([Export with { To = new(0x50FF) }, Wal]),
                 Split.WithCopies([Interrupted, Export with { To = new(0x5100) }, Wal]),
-                refuted.WithCountOf(Interrupted with { Tables = [new("shop", "public.orders", 5, 0, 0)] }),
-                refuted.WithEstimate(5, lastCommit: new(0x5400), isExact: false, to: null),
-                refuted.WithCount(5, isExact: false, to: new(0x5400)),
-                refuted.With(rescue.WithCount(5, isExact: false)),
+                refuted.WithReadingsOf([Interrupted with { Tables = [new("shop", "public.orders", 5, 0, 0)] }]),
+                refuted.Compared(5, lastCommit: new(0x5400), isExact: false, to: null),
+                refuted.Counted(5, isExact: false, to: new(0x5400)),
+                refuted.Join(rescue.Counted(5, isExact: false)),
             ],
             loss => Assert.Equal((5, null), (loss.Missing, loss.FindOutcome()))
         );

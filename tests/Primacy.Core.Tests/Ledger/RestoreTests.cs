@@ -181,12 +181,7 @@ public sealed class RestoreTests
         _cluster.Poll(Reverted);
         var loss = Only with
         {
-            Count = new()
-            {
-                Commits = 7,
-                To = new(0x5200),
-                LastCommit = new(0x5400),
-            },
+            Readings = [TestReadings.Export(7, to: new(0x5200)), LossReading.OfCommit(new(0x5400))],
             Copies = new()
             {
                 Recording = new(null, "wal", null) { IsPartial = true, HasNoScript = true },

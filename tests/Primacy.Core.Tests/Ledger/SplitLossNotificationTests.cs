@@ -13,7 +13,7 @@ public sealed class SplitLossNotificationTests
         var unsaved = new Loss(new("a"), new("b"), new(1), null)
         {
             Branch = new() { Split = "split" },
-            Count = new() { Commits = 3 },
+            Readings = [TestReadings.Export(3)],
         };
         var opened = new LossLedger("orders", [], SplitFixture.Noon).Add(unsaved).Incidents[0];
         var firing = new LossLedger("orders", [opened with { Phase = IncidentPhase.Firing }], SplitFixture.Noon);
@@ -28,7 +28,7 @@ public sealed class SplitLossNotificationTests
                 loss =>
                     loss with
                     {
-                        Count = loss.Count with { Commits = 4 },
+                        Readings = [TestReadings.Export(4)],
                         Copies = loss.Copies with { Exports = [new(null, "second", 4, [])] },
                     }
             );

@@ -74,12 +74,7 @@ public sealed class UnacknowledgedCommitTests
 
     void Rescue(int commits)
     {
-        Update(loss =>
-            loss with
-            {
-                Count = new() { Commits = commits, ReachesEnd = true },
-            }
-        );
+        Update(loss => loss with { Readings = [TestReadings.Export(commits, reachesEnd: true)] });
         _cluster.Now += TimeSpan.FromSeconds(5);
         _cluster.Poll();
     }

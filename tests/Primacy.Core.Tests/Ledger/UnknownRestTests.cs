@@ -41,7 +41,7 @@ public sealed class UnknownRestTests
     public void EndOfTheWal_FoundInTime_SendsNoWarning()
     {
         Update(WithMerge);
-        Update(loss => loss.WithCount(7, isExact: true));
+        Update(loss => loss.Counted(7, isExact: true));
         Wait();
 
         Assert.Equal(["Fired Critical", "Resolved Critical"], Notified);
@@ -58,7 +58,7 @@ public sealed class UnknownRestTests
         if (isDismissed)
             _cluster.Apply(_cluster.Ledger.Dismiss(Newest.Key, "Dismissed."));
 
-        Update(loss => isUndo ? loss.WithMerges([Merge with { Carried = 0, Held = 7 }]) : loss.WithCount(8, false));
+        Update(loss => isUndo ? loss.WithMerges([Merge with { Carried = 0, Held = 7 }]) : loss.Counted(8, false));
         Wait();
 
         Assert.Equal(["Fired Critical", "Resolved Critical", "Fired Critical"], Notified);
@@ -121,9 +121,9 @@ public sealed class UnknownRestTests
     {
         var export = new SavedCopy(CopyKind.Export, new("a"), "rows", new(0x5000)) { Commits = 10, Bookkeeping = 3 };
 
-        var loss = Newest.Loss!.WithCountOf(export);
+        var loss = Newest.Loss!.WithReadingsOf([export]);
 
-        Assert.Equal((7, 12), (loss.Missing, loss.WithCount(12, isExact: false).Missing));
+        Assert.Equal((7, 12), (loss.Missing, loss.Counted(12, isExact: false).Missing));
     }
 
     static Loss WithMerge(Loss loss) => loss.WithMerges([Merge]);

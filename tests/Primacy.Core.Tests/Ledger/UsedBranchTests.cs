@@ -85,22 +85,18 @@ public sealed class UsedBranchTests
     public void SecondPrimary_WithOnlyAMerge_HasLostNothingIfTheRowsCameFromItsRival(bool isOfRival, int missing)
     {
         var loss = new Loss(new("b"), new("a"), new(4), new(0x5000)) { Branch = new() { Split = "split" } };
-        var counted = loss.WithCount(0, isExact: true);
+        var counted = loss.Compared(0, lastCommit: null, isExact: true, to: null);
         var reading = new SavedCopy(CopyKind.Count, loss.Instance, "", new Lsn(0x5000))
         {
             Commits = 10,
             Tables = [new("shop", "public.sold", 8, 0, 0), new("shop", "primacy_merge.transactions", 8, 0, 0)],
         };
         var export = reading with { Kind = CopyKind.Export, HasOnlyMergesOfRival = isOfRival };
-        var rescue = loss with
-        {
-            Branch = new(),
-            Count = new() { Commits = 10 },
-        };
+        var rescue = loss with { Branch = new(), Readings = [TestReadings.Export(10)] };
 
         var rescued = _cluster.Ledger.Add(counted).AddRescue(rescue, _cluster.View, isOfRival);
 
-        Assert.Equal(missing, counted.WithCountOf(reading).WithCountOf(export).Missing);
+        Assert.Equal(missing, counted.WithReadingsOf([reading]).WithReadingsOf([export]).Missing);
         Assert.Equal(missing, Assert.Single(rescued.Losses).Missing);
     }
 

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Losses;
 using Xunit;
 using static Primacy.Muting.MuteFixtures;
 
@@ -144,12 +145,7 @@ public sealed class MutesTests
 
         Assert.NotNull(mutes.ActiveFor(possible));
         Assert.Null(
-            mutes.ActiveFor(
-                possible with
-                {
-                    Loss = possible.Loss with { Count = possible.Loss.Count with { Commits = 1 } },
-                }
-            )
+            mutes.ActiveFor(possible with { Loss = possible.Loss with { Readings = [TestReadings.Export(1)] } })
         );
     }
 

@@ -99,10 +99,7 @@ internal sealed class SavedData(
                 shortage ??= export.Exception?.InnerException as BranchStorageException;
             }
             var copies = ListCopies().Where(copy => copy.Kind is CopyKind.Export && copy.IsOf(loss)).ToList();
-            losses.Change(
-                cluster,
-                ledger => ledger.Update(key, one => copies.Aggregate(one, LossEvidence.WithCountOf))
-            );
+            losses.Change(cluster, ledger => ledger.Update(key, one => one.WithReadingsOf(copies)));
             var files = CopyPolicy.FindBest(copies) switch
             {
                 null => ListWal(FindLoss()?.FindUnexportedWal()),

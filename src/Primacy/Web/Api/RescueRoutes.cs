@@ -43,7 +43,7 @@ internal sealed class RescueRoutes(
         view = feed.AcrossSites.Newest.GetValueOrDefault(view.Cluster)?.View ?? view;
         if (view.Primaries is [var primary])
             rescue = rescue with { Kept = primary.Id };
-        var result = rescue.Copies.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Count.Commits}.";
+        var result = rescue.Copies.Failure ?? $"Commits after the fork on {rescue.Instance}: {body.Commits}.";
         if (!losses.LedgerOf(view.Cluster).Admits(rescue, view))
             throw new RequestException(
                 409,
@@ -94,15 +94,15 @@ internal sealed class RescueRoutes(
         var host = Clean(body.Host);
         var kept = body.Path is null ? "" : $" See {Clean(body.Path)} there.";
         EquatableArray<string> gaps = [.. (body.Gaps ?? []).Take(GapsMax).Select(Clean)];
+        LossReading reading = new(ReadingSource.Export, body.Commits)
+        {
+            ReachesEnd = body.Error is null && gaps.Count == 0,
+            Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
+            Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
+        };
         return new(new(host), new("the primary"), new((uint)timeline), ReadFork(body.Fork))
         {
-            Count = new()
-            {
-                Commits = body.Commits,
-                ReachesEnd = body.Error is null && gaps.Count == 0,
-                Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
-                Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
-            },
+            Readings = body.Commits is null ? [] : [reading],
             Copies = new()
             {
                 Exports = body.Commits is > 0 and var commits ? [new(host, Clean(body.Path), commits, gaps)] : [],

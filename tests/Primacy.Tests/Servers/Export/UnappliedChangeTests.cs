@@ -118,7 +118,7 @@ public sealed class UnappliedChangeTests
         await lab.ExportRecordingAsync(export: "decoded");
         // As after an export with a gap, the ledger has a count, but does not know all databases.
         var side = (await lab.ExportAsync("queried")).Sides[0];
-        var loss = new Loss(side.Instance, new("kept"), null, side.Fork).WithCount(side.Commits, isExact: true);
+        var loss = new Loss(side.Instance, new("kept"), null, side.Fork).Counted(side.Commits, isExact: true);
 
         Assert.False(await ClosesAsync(Database));
         Assert.True(await ClosesAsync("template1"));

@@ -88,7 +88,10 @@ public sealed partial class MergeSafetyTests
         Task<IReadOnlyList<MergeLog>> ReadLogsAsync(Lsn at, uint timeline, string[] databases) =>
             new MergeReader(TimeProvider.System).ReadAsync(
                 "orders",
-                new(new("node-1"), new("node-2"), new(timeline), at) { Count = new() { Databases = [.. databases] } },
+                new(new("node-1"), new("node-2"), new(timeline), at)
+                {
+                    Readings = [TestReadings.Export(1) with { Databases = [.. databases] }],
+                },
                 WalEvidenceLab.Settings(lab.Servers.Lab, Kept),
                 isRequested: true,
                 Cancellation

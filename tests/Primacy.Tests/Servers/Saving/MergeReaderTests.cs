@@ -10,10 +10,7 @@ namespace Primacy.Tests.Saving;
 public sealed class MergeReaderTests : IAsyncLifetime
 {
     static readonly Loss Unknown = new(new("db1"), new("db2"), new(1), new(0x5000));
-    static readonly Loss InOne = Unknown with
-    {
-        Count = new() { Commits = 5, Databases = ["d7"] },
-    };
+    static readonly Loss InOne = Unknown with { Readings = [TestReadings.Export(5) with { Databases = ["d7"] }] };
 
     readonly FakeTimeProvider _time = new() { AutoAdvanceAmount = TimeSpan.FromTicks(1) };
     WalEvidenceLab _servers = null!;

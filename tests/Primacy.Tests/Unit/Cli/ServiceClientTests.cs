@@ -60,7 +60,7 @@ public sealed class ServiceClientTests : IAsyncLifetime
         };
         var loss = new Loss(new("db2"), new("db1"), new(1), new(0x5000))
         {
-            Count = new() { Commits = 116 },
+            Readings = [TestReadings.Export(116)],
             Copies = new() { Exports = [new(null, "/saved/rows", 116, [])] },
         };
         var status = IncidentStatus.Of(

@@ -109,7 +109,7 @@ public sealed class OutboxMutingTests : IAsyncDisposable
         var now = TimeProvider.System.GetUtcNow();
         var merged = new Loss(new("a"), new("b"), new(1), null)
         {
-            Count = new() { Commits = 1 },
+            Readings = [TestReadings.Export(1)],
             Merges = [new("shop", now, Carried: 1, Held: 0, Exported: 1)],
         };
         var ledger = new LossLedger("orders", [], now.AddMinutes(-age)).Add(merged) with { Now = now };
@@ -120,7 +120,7 @@ public sealed class OutboxMutingTests : IAsyncDisposable
         var key = ledger.Incidents[^1].Key;
         ledger = next is "dismissed"
             ? ledger.Dismiss(key, "Checked.")
-            : ledger.Update(key, one => one with { Count = one.Count with { Commits = 2 } });
+            : ledger.Update(key, one => one with { Readings = [TestReadings.Export(2)] });
         Append(ledger.Changes[^1].Event!);
 
         await Eventually.Holds(() => Waiting(receiver) == 0, "nothing waits");

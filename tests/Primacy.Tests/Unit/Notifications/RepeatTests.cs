@@ -95,7 +95,7 @@ public sealed class RepeatTests : IAsyncLifetime
         {
             var loss = new Loss(new("db1"), new("db2"), new(1), new(0x10))
             {
-                Count = new() { Commits = 20 },
+                Readings = [TestReadings.Export(20)],
                 Merges = [new("shop", TestIncidents.Start, carried, 20 - carried, 20)],
             };
             _harness.Append(

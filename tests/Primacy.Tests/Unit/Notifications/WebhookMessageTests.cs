@@ -2,6 +2,7 @@ using System.Text.Json;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Ledger;
+using Primacy.Losses;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
 using Primacy.Tests.Storage;
@@ -80,7 +81,7 @@ public sealed class WebhookMessageTests
         var key = ledger.Incidents[0].Key;
         ledger = (ledger with { Now = ledger.Now.AddMinutes(1) })
             .Fire(BranchTracker.None)
-            .Update(key, loss => loss with { Count = loss.Count with { Commits = 3 } })
+            .Update(key, loss => loss with { Readings = [TestReadings.Export(3)] })
             .Dismiss(key, "Dismissed.");
 
         var sent =

@@ -18,7 +18,7 @@ public sealed class LossStorageTests : IDisposable
     static readonly Loss Saved = new(new("db1"), new("db2"), new(2), new(0x5000))
     {
         Branch = new() { Lineage = Lineage.Parse("1@0/4000 2") },
-        Count = new() { Commits = 5 },
+        Readings = [TestReadings.Export(5)],
         Copies = new() { Exports = [new(null, "/rows", 5, [])] },
     };
 
@@ -98,7 +98,9 @@ public sealed class LossStorageTests : IDisposable
         var opened = Open(_first).Change("orders", ledger => ledger.Add(Saved)).Incidents[0];
         var firing = opened with { Phase = IncidentPhase.Firing, FiredAt = opened.Since };
         _first.Append(new LossChange(firing, IncidentEventKind.Fired));
-        _first.Append(new LossChange(firing with { Loss = Saved with { Count = new() { Commits = commits } } }, null));
+        _first.Append(
+            new LossChange(firing with { Loss = Saved with { Readings = [TestReadings.Export(commits)] } }, null)
+        );
         _first.File.Write(journal =>
             journal.Execute($"UPDATE incident SET body = json_remove(body, '$.loss.has_grown')")
         );
@@ -154,7 +156,7 @@ public sealed class LossStorageTests : IDisposable
         var losses = Open(_first);
         var possible = Saved with
         {
-            Count = Saved.Count with { Commits = null },
+            Readings = [],
             Copies = Saved.Copies with { Exports = [], Holders = [Saved.Instance] },
         };
         losses.AddAbandoned("orders", possible);
@@ -165,7 +167,7 @@ public sealed class LossStorageTests : IDisposable
             possible with
             {
                 Branch = possible.Branch with { Split = "split" },
-                Count = possible.Count with { Commits = 5 },
+                Readings = [TestReadings.Export(5)],
             },
             _ => [new(CopyKind.Wal, Saved.Instance, "/wal", default) { Timeline = Saved.Timeline }]
         );

@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Primacy.Incidents;
 using Primacy.Losses;
@@ -49,12 +50,27 @@ public sealed class StoredFormatTests
     [Fact]
     public void Loss_StoredWithoutItsDatabases_IsReadWithNoneKnown()
     {
-        var json = StoredIncident.Write(new Samples(1.0).Of<Incident>());
-        var start = json.LastIndexOf(",\"databases\":[", StringComparison.Ordinal);
+        var json = JsonNode.Parse(StoredIncident.Write(new Samples(1.0).Of<Incident>()))!;
+        Assert.True(json["loss"]!.AsObject().Remove("readings") && json["loss"]!.AsObject().Remove("databases"));
 
-        var read = StoredIncident.Read(json[..start] + json[(json.IndexOf(']', start) + 1)..]);
+        var read = StoredIncident.Read(json.ToJsonString());
 
         Assert.Empty(Assert.IsType<Loss>(read.Loss).Count.Databases);
+    }
+
+    [Theory]
+    [InlineData(0, 5)]
+    [InlineData(7, 7)]
+    public void Estimate_OfAnEarlierRelease_GivesWayToAnExport_ButNotBelowWhatWasConfirmed(long confirmed, long commits)
+    {
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)) { Branch = new() { Split = "split" } };
+        var counted = loss.Counted(11, isExact: true, to: new(0x5200)).WithCommitAt(new(0x5100));
+        var stored = counted.ToStored() with { Readings = null, Estimate = new("0/5100", confirmed) };
+
+        var read = stored.ToLoss();
+
+        Assert.Equal(counted.Count, read.Count);
+        Assert.Equal(commits, read.Counted(5, isExact: false, databases: ["shop"], to: new(0x5100)).Count.Commits);
     }
 
     /// <summary>Creates objects whose values depend only on the path of their property.</summary>

@@ -112,8 +112,8 @@ public sealed partial class AdviceTests
         Func<Loss, Loss>[] facts =
         [
             loss => loss with { Branch = loss.Branch with { Reached = new(0x5200) } },
-            loss => loss.WithCount(7, isExact: false, to: new(0x5200)),
-            loss => loss with { Count = loss.Count with { ReachesEnd = true } },
+            loss => loss.Counted(7, isExact: false, to: new(0x5200)),
+            loss => loss.Counted(loss.Count.Commits ?? 0, isExact: true),
             loss => loss with { Copies = loss.Copies with { Holders = [loss.Instance] } },
             loss => loss with { Copies = loss.Copies with { IsReadable = true } },
             loss => loss with { Copies = loss.Copies with { AwaitsHook = true } },

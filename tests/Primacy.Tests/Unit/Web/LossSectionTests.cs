@@ -30,7 +30,7 @@ public sealed class LossSectionTests
     {
         var now = DateTimeOffset.UnixEpoch;
         var merged = new Loss(new("a"), new("b"), new(3), null)
-            .WithCount(7, isExact)
+            .Counted(7, isExact)
             .WithMerges([new("shop", now, Carried: 7, Held: 0, Exported: 7)]);
 
         var section = LossSection.Of(new LossLedger("orders", [], now).Add(merged).Incidents[0]);
