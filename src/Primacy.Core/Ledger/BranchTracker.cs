@@ -228,7 +228,7 @@ internal sealed record BranchTracker
             ? null
             : view.Primaries.FirstOrDefault(primary =>
                 primary.State is { IsFenced: false }
-                && !(primary.LastKnown?.RoleSince <= branch.SeenAt)
+                && branch.SeenAt.MayBeBelow(primary.LastKnown?.RoleSince)
                 && Lineage.Of(view, primary) is { } lineage
                 && lineage.Switches.Any(left => lineage.Before(left) == branch.Lineage)
             );

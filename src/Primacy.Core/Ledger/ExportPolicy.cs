@@ -45,7 +45,7 @@ internal static class ExportPolicy
     /// <param name="exported">That count at the start of the former export.</param>
     /// <param name="hasFailed">True if the former export has ended, and is incomplete.</param>
     public static bool IsDueAfterFence(long? commits, long? exported, bool hasFailed) =>
-        hasFailed || !(commits <= exported);
+        hasFailed || commits.MayBeAbove(exported);
 
     /// <summary>Checks whether the export of a fenced server is tried again at once.</summary>
     public static bool IsRepeated(int attempts, bool isComplete) => !isComplete && attempts < AttemptsMax;
@@ -69,7 +69,7 @@ internal static class ExportPolicy
         var best = CopyPolicy.FindBest(own);
         var lacksRows = (best?.Commits ?? 0) < commits || (best is not null && HasFailed(best));
         return lacksRows && !loss.IsCountMerged
-            ? own.Where(one => one.Kind is CopyKind.Wal && !(one.LastCommit <= loss.Fork))
+            ? own.Where(one => one.Kind is CopyKind.Wal && one.LastCommit.MayBeAbove(loss.Fork))
                 .Where(wal => loss.Branch.Revert is null || wal.Comparison is not null)
                 .MaxBy(wal => (wal.To ?? new(ulong.MaxValue), !wal.HasNoScript))
                 ?.Path
@@ -79,7 +79,7 @@ internal static class ExportPolicy
     /// <summary>Checks whether the rows that an export may lack are those of failed queries.</summary>
     static bool HasFailed(SavedCopy export) =>
         CopyPolicy.MayLackRows(export.ToExport())
-        && !(export.Applicable >= export.Commits)
+        && export.Applicable.MayBeBelow(export.Commits)
         && export.Gaps.Any(gap =>
             gap.Kind
                 is GapKind.UnreadDatabase

@@ -81,13 +81,13 @@ internal static class FetchPolicy
             return false;
         return loss.Outcome is null
             ? isComplete || found.LastCommit is not null || found.End > counted
-            : found.LastCommit > counted && !(found.LastCommit <= loss.Count.LastCommit);
+            : found.LastCommit > counted && found.LastCommit.MayBeAbove(loss.Count.LastCommit);
 
         bool Covers(SavedCopy copy) =>
             copy.Kind is CopyKind.Wal
             && copy.IsOf(loss)
             && copy.From <= (found.From ?? loss.Fork)
-            && !(copy.IntactFrom > loss.Fork)
+            && copy.IntactFrom.MayBeAtMost(loss.Fork)
             && copy.To >= found.End
             && (copy.ReachesEnd || !isComplete)
             && (copy.HasEarlierWal || !offersImages);

@@ -267,7 +267,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var promotedAt = loss.Timeline is { } timeline ? view.HistoryOf(primary)?.SwitchPointOf(timeline) : null;
         var isTakenOver = loss.IsTakenOverBy(primary.Id, promotedAt);
         var fork = isTakenOver ? promotedAt : loss.Branch.Lineage?.FindFork(Lineage.Of(view, primary));
-        if (!(fork > loss.Fork))
+        if (fork.MayBeAtMost(loss.Fork))
             return Update(key, one => one.WithRestore(view.HistoryOf(primary)));
         var rest = loss.RestAfter(fork) with { Kept = primary.Id };
         if (isTakenOver)

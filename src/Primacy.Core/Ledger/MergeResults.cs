@@ -44,7 +44,7 @@ internal static class MergeResults
         LossMerge? found = null;
         foreach (var (result, undone, undoneEnd) in log.Lines)
         {
-            if (undone == 0 && IsOwn(result) && !(result.Exported < found?.Exported))
+            if (undone == 0 && IsOwn(result) && (found is null || result.Exported >= found.Exported))
                 found = WithOwnSkips(result);
             else if (undone > 0 && found is not null && !IsOnlyOfTwin(undoneEnd))
                 found = found with

@@ -106,8 +106,8 @@ internal static class OrphanedCopies
         || (
             loss.IsOfSystem(export.System)
             && loss.Timeline == export.Timeline
-            && !(loss.Fork > export.To)
-            && !((loss.Branch.Reached ?? loss.Count.To) < export.From)
+            && loss.Fork.MayBeAtMost(export.To)
+            && (loss.Branch.Reached ?? loss.Count.To).MayBeAtLeast(export.From)
         );
 
     /// <summary>

@@ -52,7 +52,7 @@ internal static class CatchUpPolicy
         bool ForksAhead(Loss loss) =>
             loss.Outcome?.Kind is not LossEnding.Restored
             && standby.IsOn(loss.Branch.System, loss.Timeline, loss.Branch.Lineage)
-            && !(loss.Fork < standby.End);
+            && loss.Fork.MayBeAtLeast(standby.End);
 
         // A running primary states its end itself, and a synchronous one has acknowledged only what a standby has.
         bool IsUnconfirmed(LiveBranch branch) =>

@@ -106,7 +106,7 @@ internal static class CopyPolicy
             newer.Any(one =>
                 IsSameBranch(one, old)
                 && one.Commits >= old.Commits
-                && !(one.Applicable < old.Applicable)
+                && one.Applicable.MayBeAtLeast(old.Applicable)
                 && Gap.AreWithin(one.Gaps, old.Gaps)
             )
         );

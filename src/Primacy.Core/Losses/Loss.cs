@@ -118,7 +118,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// True if it was last observed at the end of a segment, whose size is a multiple of 1 MiB. A switch skips the rest
     /// of a segment, so <see cref="UncountedBytes"/> is then not an amount.
     /// </summary>
-    public bool MayEndWithPadding => Branch.Reached?.Value % (1 << 20) == 0 && !(Count.LastCommit > Branch.Reached);
+    public bool MayEndWithPadding =>
+        Branch.Reached?.Value % (1 << 20) == 0 && Count.LastCommit.MayBeAtMost(Branch.Reached);
 
     /// <summary>True if a commit record was seen that no count includes.</summary>
     public bool HasUncountedCommit => Count.HasCommitAfterCount(Fork);
@@ -191,7 +192,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         );
 
     /// <summary>True if it may have shut down at the fork. A server that answered there was started again.</summary>
-    public bool MayBeSwitchover => Fork is not null && !(Branch.Reached >= Fork) && !IsCertain;
+    public bool MayBeSwitchover => Fork is not null && Branch.Reached.MayBeBelow(Fork) && !IsCertain;
 
     /// <summary>True if it has stopped in plain sight, and was never observed beyond the fork.</summary>
     public bool MayBeIdleCrash => Branch.WasSeenToStop && Branch.Reached <= Fork && !IsCertain;

@@ -115,8 +115,7 @@ internal static class LossEvidence
 
     /// <summary>A server that has returned as a primary may have written more since it was counted.</summary>
     static bool HasContinued(Loss earlier, Loss later) =>
-        later.Branch.Reached > earlier.Branch.Reached
-        && (earlier.Count.To is not { } counted || later.Branch.Reached > counted);
+        later.Branch.Reached > earlier.Branch.Reached && later.Branch.Reached.MayBeAbove(earlier.Count.To);
 
     /// <summary>
     /// Adds the minimum recovery point of the former primary, which streams again. A crashed primary that starts as a
@@ -147,7 +146,7 @@ internal static class LossEvidence
             exports = exports.Append(best.ToExport());
         var onReplica = loss.Copies.Recording is { Replica: not null } ? loss.Copies.Recording : null;
         var furthest =
-            recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork))
+            recordings.FindLast(wal => wal.LastCommit.MayBeAbove(loss.Fork))
             ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss));
         return counted with
         {

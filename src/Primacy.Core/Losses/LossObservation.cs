@@ -122,7 +122,7 @@ internal static class LossObservation
     /// </summary>
     static bool IsPositionCertain(ClusterView view, DivergedMember diverged) =>
         view[diverged.Instance] is not { State.Role: ServerRole.Standby, LastKnown: { } known }
-        || (known.Timeline == diverged.Timeline && !(view.At - known.LsnAdvancedAt < SwitchTime));
+        || (known.Timeline == diverged.Timeline && view.At - known.LsnAdvancedAt >= SwitchTime);
 
     /// <summary>
     /// Checks for the position of a former primary that was watched until it stopped, and has since only begun the next
@@ -156,12 +156,12 @@ internal static class LossObservation
             return Lineage.Of(view, member) == lineage;
         if (loss.Fork is null || diverged.Fork == loss.Fork)
             return true;
-        return !(diverged.Fork > loss.Fork)
+        return loss.Fork.MayBeAtLeast(diverged.Fork)
             && (diverged.BranchPrimary == loss.Instance || loss.Copies.Holders.Contains(member.Id));
     }
 
     static bool IsOnBranch(Loss loss, Member member) =>
-        member.State is { } state && state.Timeline == loss.Timeline && !(state.Lsn < loss.Branch.Reached);
+        member.State is { } state && state.Timeline == loss.Timeline && loss.Branch.Reached.MayBeAtMost(state.Lsn);
 
     static bool HasLeftBranch(Loss loss, ClusterView view, Member member) =>
         member.State switch

@@ -133,7 +133,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         if (Kind is not CopyKind.Wal)
             return From == loss.Fork;
         // The fork of a revert may be earlier than its estimate.
-        return loss.Branch.Revert is null ? !(To < loss.Fork) : Comparison is not { IsContained: true };
+        return loss.Branch.Revert is null ? To.MayBeAtLeast(loss.Fork) : Comparison is not { IsContained: true };
     }
 
     LossReading ToCount(Loss loss)
@@ -177,7 +177,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
 
     /// <summary>The branches before and after a revert have the same member, timeline and positions.</summary>
     bool IsFromTimeOf(LostBranch branch) =>
-        !((CurrentAt ?? At) < branch.Since) && !(CurrentAt >= (branch.Revert?.At ?? branch.Until));
+        branch.Since.MayBeAtMost(CurrentAt ?? At) && CurrentAt.MayBeBelow(branch.Revert?.At ?? branch.Until);
 }
 
 /// <summary>The result of comparing saved WAL with that of a primary which has the same history.</summary>

@@ -174,7 +174,7 @@ internal sealed class TransactionCounter
         var isClientCommit = _isSaturated || !end.IsValid || end.DropsFiles || !_baseline.Covers(end);
         isClientCommit |= Remove(_clientTransactions, end);
         if (_definingTransactions.Count > 0 && Remove(_definingTransactions, end))
-            isClientCommit |= !((Time(end.At) - _promotedAt)?.Duration() < Bookkeeping.PromotionTime);
+            isClientCommit |= ((Time(end.At) - _promotedAt)?.Duration()).MayBeAtLeast(Bookkeeping.PromotionTime);
         if (_merges is { Count: > 0 } && Remove(_merges, end))
             isClientCommit = false;
         if (!end.IsCommit)
