@@ -82,18 +82,39 @@ internal static class FencedSplit
         return change with { Incident = ledger.CountMerges(split, kept) with { HasOpenLoss = hasOpenLoss } };
     }
 
-    static Incident CountMerges(this LossLedger ledger, Incident split, InstanceId? kept)
+    /// <summary>
+    /// Returns the transactions of a side that merges have applied or skipped, and the skipped ones alone. They may
+    /// have been merged before its split, as when an old primary returns.
+    /// </summary>
+    public static (long Settled, long Skipped) CountMerges(
+        this LossLedger ledger,
+        string split,
+        SplitSide side,
+        InstanceId? kept
+    )
     {
         (long Settled, long Skipped)[] counts =
         [
-            .. from side in split.Verdict.Split?.Sides ?? []
-            from loss in ledger.Losses
-            where loss.Branch.Split == split.Key && loss.Instance == side.Instance && loss.Kept == kept
+            .. from loss in ledger.Losses
+            where loss.Instance == side.Instance && loss.Kept == kept
+            where loss.Branch.Split == split || IsBranchOf(side, loss)
             where loss.Outcome is not { Kind: LossEnding.Restored }
             let settled = (loss.IsCountMerged ? loss.Count.Commits : loss.Transactions - loss.Missing) ?? 0
             let counted = Math.Min(settled, side.ClientCommits ?? settled)
             select (counted, Math.Min(counted, loss.Merges.Sum(merge => merge.Skipped))),
         ];
+        return (counts.Sum(one => one.Settled), counts.Sum(one => one.Skipped));
+    }
+
+    /// <summary>The branch before a revert has the same fork and timeline, but other commits.</summary>
+    static bool IsBranchOf(SplitSide side, Loss loss) =>
+        side.IsExact && (loss.Timeline, loss.Fork) == (side.Timeline, side.Fork) && loss.Branch.Revert is null;
+
+    static Incident CountMerges(this LossLedger ledger, Incident split, InstanceId? kept)
+    {
+        var counts = (split.Verdict.Split?.Sides ?? [])
+            .Select(side => ledger.CountMerges(split.Key, side, kept))
+            .ToList();
         return split with
         {
             MergedCommits = counts.Sum(one => one.Settled),

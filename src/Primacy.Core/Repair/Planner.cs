@@ -333,12 +333,20 @@ internal sealed class PlanDescription(RepairCase repairCase)
         }
         if (repairCase.IsOperatorDecision)
             yield return $"YOU DECIDE WHICH DATA IS LOST: the evidence does not prove that {loser} can be discarded.";
-        yield return $"{loser} has {repairCase.LoserSide.Harm}. None of this is on {repairCase.Keep.Instance}.";
+        yield return $"{loser} has {repairCase.LoserSide.Harm}. {DescribeMissing()}";
         yield return obstacle is null
             ? "It is saved before any server is stopped, but not restored automatically."
             : $"{(obstacle.LacksSpace ? "Primacy has no space to save it" : "A part of its WAL is gone")}, "
                 + $"so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
     }
+
+    string DescribeMissing() =>
+        (repairCase.MergedCommits, repairCase.LoserSide.ClientCommits - repairCase.MergedCommits) switch
+        {
+            (0, _) => $"None of this is on {repairCase.Keep.Instance}.",
+            var (merged, rest) => $"A merge has applied or skipped {HumanReadable.Count(merged, "transaction")}. "
+                + $"Still missing on {repairCase.Keep.Instance}: {(rest > 0 ? $"{rest}" : "any later ones")}.",
+        };
 
     /// <summary>Standbys change sides by themselves, so these names are not part of what is approved.</summary>
     public IEnumerable<string> Replaced() =>

@@ -72,6 +72,9 @@ internal sealed record RepairCase
 
     /// <summary>The side of the losing primary, with the data that exists only there.</summary>
     public required SplitSide LoserSide { get; init; }
+
+    /// <summary>The transactions of that side which a merge has applied or skipped, for people.</summary>
+    public long MergedCommits { get; init; }
 }
 
 /// <summary>

@@ -1,3 +1,4 @@
+using Primacy.Ledger;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
@@ -127,14 +128,20 @@ internal sealed class RepairCoordinator(
         return CreateStatus(snapshot, proposal);
     }
 
-    RepairCaseResult FindCase(ClusterSnapshot snapshot, string? keep) =>
-        RepairCaseFinder.Find(
+    RepairCaseResult FindCase(ClusterSnapshot snapshot, string? keep)
+    {
+        var found = RepairCaseFinder.Find(
             snapshot.View,
             snapshot.Assessment,
             snapshot.Incidents,
             keep,
             actions.Tools.Lookup?.ManagersOf(snapshot.Cluster).InPods is true
         );
+        if (found is not RepairCaseResult.Open { Case: var open } || snapshot.Ledger is not { } ledger)
+            return found;
+        var (merged, _) = ledger.CountMerges(open.Incident, open.LoserSide, open.Keep.Instance);
+        return new RepairCaseResult.Open(open with { MergedCommits = merged });
+    }
 
     /// <summary>Does not offer the deletion of a pod again if the server has returned from it as a primary.</summary>
     PlanResult Plan(RepairCase repairCase, AvailableActions available)

@@ -89,6 +89,29 @@ public sealed class FencedSplitTests
         Assert.Equal(expected, status.Next);
     }
 
+    [Theory]
+    [InlineData(0x5000, false, 3)]
+    [InlineData(0x4000, false, 0)]
+    [InlineData(0x5000, true, 0)]
+    public void Transactions_MergedBeforeTheOldPrimaryReturned_AreNotMissingAgain(ulong fork, bool isRevert, int merged)
+    {
+        var earlier = new Loss(new("a"), new("b"), new(3), new(fork))
+        {
+            Branch = new() { Reached = new(0x5100), Revert = isRevert ? new(default, null) : null },
+        }
+            .Counted(3, isExact: true, to: new(0x5100))
+            .WithMerges([new("shop", default, 3, Held: 0, Exported: 3, End: "0/5100")]);
+        _cluster.Apply(_cluster.Ledger.Add(earlier));
+
+        Decide(Loser, Kept);
+        var beforeFence = _cluster.Ledger.WithMergesSoFar(_split!);
+        Decide($"{Loser} fenced", Kept);
+
+        Assert.Equal(merged, beforeFence.MergedCommits);
+        Assert.Equal(5 - merged, IncidentStatus.Of(_cluster.Ledger.WithMergesSoFar(_split!)).Missing);
+        Assert.Equal(5 - merged, Assert.Single(_cluster.Ledger.Losses, one => one.Outcome is null).Missing);
+    }
+
     [Fact]
     public void Entry_IsNotNotifiedDuringTheSplit_AndIsTheSameAfterIt()
     {

@@ -141,6 +141,16 @@ public sealed class PlannerTests
         );
     }
 
+    [Theory]
+    [InlineData(20, "3")]
+    [InlineData(17, "any later ones")]
+    public void Data_loss_leaves_out_what_was_merged(int commits, string missing) =>
+        Assert.EndsWith(
+            $"connected. A merge has applied or skipped 17 transactions. Still missing on b: {missing}.",
+            Plan(Written(commits, 0x100) with { MergedCommits = 17 }, Records, Pod).Loss[0],
+            StringComparison.Ordinal
+        );
+
     [Fact]
     public void Data_loss_according_to_the_evidence_is_not_highlighted() =>
         Assert.Equal(
