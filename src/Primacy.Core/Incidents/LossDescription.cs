@@ -49,7 +49,7 @@ internal static class LossDescription
         new()
         {
             Code = VerdictCode.LostCommits,
-            IsUnconfirmed = !loss.IsCritical,
+            IsUnconfirmed = !loss.IsCertain,
             Summary = loss.Outcome?.Text ?? (loss.IsInUse ? DescribeUse(loss) : $"{AmountOf(loss)} {DetailOf(loss)}"),
             Primaries = [loss.Kept],
             Subjects = [loss.Instance],
@@ -120,12 +120,9 @@ internal static class LossDescription
                 : $"No client was seen to commit on {loss.Instance} until the last probe.",
             { Branch.LowestSetting: CommitSetting.Off, Branch.Split: null } =>
                 "With synchronous_commit = off, the last commits before a crash are in no WAL.",
-            { IsUnacknowledged: true, IsCertain: true } =>
-                "No synchronous standby has confirmed these commits, so their clients got no success, and may have "
-                    + "repeated them. Only a session that lowered synchronous_commit or cancelled its wait got one.",
             { Branch.WasSynchronous: true, IsCertain: true } =>
-                "A commit that still waited for its synchronous standby was not acknowledged, "
-                    + "and its client may have repeated it.",
+                "No synchronous standby has confirmed these commits. A client that waited for one may have repeated "
+                    + "its work, but one that lowered synchronous_commit or cancelled its wait has seen a success.",
             _ => null,
         };
         var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $"{loss.Kept} took over, and {received}." : null;

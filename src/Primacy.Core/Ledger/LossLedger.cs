@@ -70,8 +70,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var loss = change(before);
         if (loss == before)
             return this;
-        var wasKnownLoss = !incident.Verdict.IsUnconfirmed || (before.IsCertain && before.IsUnacknowledged);
-        if (loss is { Outcome: null, State: LossState.UnknownEnd } && wasKnownLoss)
+        if (loss is { Outcome: null, State: LossState.UnknownEnd } && !incident.Verdict.IsUnconfirmed)
             return ContinueAsWarning(incident, loss);
         if (before.Outcome is not { } outcome)
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });

@@ -34,5 +34,5 @@ internal static class LossWaits
     static bool AwaitsCount(Loss loss, DateTimeOffset now) =>
         loss.State is LossState.UnreadWal && (now - loss.Copies.CountableSince)?.Duration() < Delays.LossCounting;
 
-    static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCritical;
+    static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCertain;
 }

@@ -137,7 +137,6 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 IsDisplacedByRestore = revert is not null || IsOlderCopy(view, primary, fork),
                 WasSynchronous =
                     Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
-                WaitingSessions = Synchronous?.Waiting ?? 0,
             },
             Platform = view.Platform,
             Copies = new() { Holders = FindHolders(view, primary, revert, fork) },

@@ -161,22 +161,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The files of all databases list the same transactions.</summary>
     long Listed => Merges.Max(merge => (long?)merge.Listed) ?? 0;
 
-    /// <summary>True if commits or WAL are known to be lost; otherwise that is only not ruled out.</summary>
+    /// <summary>True if commits or WAL are known to be lost; otherwise its alert is a warning.</summary>
     public bool IsCertain => State is not (LossState.Possible or LossState.UnknownEnd);
-
-    /// <summary>
-    /// True if all of its commits were still waiting for a synchronous standby. A session waits for one commit at a
-    /// time, so any commit beyond the waiting sessions may have succeeded, as after SET synchronous_commit = local.
-    /// </summary>
-    public bool IsUnacknowledged =>
-        Branch is { Split: null, WasSynchronous: true, LowestSetting: CommitSetting.Remote }
-        && !IsOfRestore
-        && IsCounted
-        && !HasUncountedCommit
-        && Transactions <= Math.Max(1, Branch.WaitingSessions);
-
-    /// <summary>True if clients are known to have lost work; otherwise its alert is a warning.</summary>
-    public bool IsCritical => IsCertain && !IsUnacknowledged;
 
     /// <summary>True for a second primary on which neither a probe nor a count has found a client.</summary>
     public bool WasUnused =>

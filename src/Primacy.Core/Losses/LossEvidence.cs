@@ -86,7 +86,6 @@ internal static class LossEvidence
                 SeenAt = other.Branch.SeenAt ?? loss.Branch.SeenAt,
                 Split = other.Branch.Split ?? loss.Branch.Split,
                 WasSynchronous = latest.WasSynchronous,
-                WaitingSessions = latest.WaitingSessions,
                 WasSeenToStop = latest.WasSeenToStop,
                 HadNoClient = latest.HadNoClient,
                 CaughtUp = Math.Max(loss.Branch.CaughtUp, other.Branch.CaughtUp),

@@ -55,9 +55,6 @@ internal sealed record LostBranch
     /// <summary>True if a commit after the fork cannot have been confirmed by its synchronous standbys.</summary>
     public bool WasSynchronous { get; init; }
 
-    /// <summary>The sessions whose commit waited for a synchronous standby in its last answer.</summary>
-    public int WaitingSessions { get; init; }
-
     public CommitSetting LowestSetting { get; init; }
 
     /// <summary>The transactions that <see cref="Loss.Kept"/> received from Primacy before its promotion.</summary>

@@ -12,9 +12,6 @@ internal sealed record SynchronousCommits(string Setting, Lsn From, int Senders,
     /// <summary>A primary that was not observed for longer may have continued with another setting.</summary>
     static readonly TimeSpan UnobservedMax = TimeSpan.FromMinutes(1);
 
-    /// <summary>The sessions whose commit waited for standbys in the last answer.</summary>
-    public int Waiting { get; private init; }
-
     /// <summary>Returns the part after an answer of the primary; null if its commits do not wait.</summary>
     public static SynchronousCommits? After(SynchronousCommits? before, ServerState? primary, DateTimeOffset now) =>
         primary is not { CommitsWaitForStandbys: true, SynchronousStandbyNames: not "" and var setting } ? null
@@ -22,10 +19,9 @@ internal sealed record SynchronousCommits(string Setting, Lsn From, int Senders,
             ? before with
             {
                 Senders = Math.Max(before.Senders, primary.Standbys.Count),
-                Waiting = primary.Usage?.WaitingForStandbys ?? 0,
                 At = now,
             }
-        : new(setting, primary.Lsn, primary.Standbys.Count, now) { Waiting = primary.Usage?.WaitingForStandbys ?? 0 };
+        : new(setting, primary.Lsn, primary.Standbys.Count, now);
 
     /// <summary>Extends the time without a gap. A server that is down cannot continue with another setting.</summary>
     public SynchronousCommits ConfirmedAt(DateTimeOffset now) =>

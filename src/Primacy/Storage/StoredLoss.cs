@@ -66,7 +66,6 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Security = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] int WaitingSessions = 0,
     [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<StoredLossReading>? Readings = null
 );
 

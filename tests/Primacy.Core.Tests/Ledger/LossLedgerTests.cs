@@ -261,7 +261,7 @@ public sealed class LossLedgerTests
 
         var alert = Assert.Single(_cluster.Notified).Incident.Verdict;
         Assert.Equal(Severity.Critical, alert.Severity);
-        Assert.Contains("its client may have repeated it", alert.Summary, StringComparison.Ordinal);
+        Assert.Contains("may have repeated its work", alert.Summary, StringComparison.Ordinal);
     }
 
     [Theory]
