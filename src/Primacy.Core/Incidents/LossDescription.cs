@@ -8,6 +8,7 @@ namespace Primacy.Incidents;
 internal static class LossDescription
 {
     const int TablesMax = 8;
+    const int PreparedMax = 5;
 
     /// <summary>Fewer bytes than a record has say nothing about the amount.</summary>
     const ulong RecordBytesMin = 24;
@@ -59,6 +60,9 @@ internal static class LossDescription
     public static string AmountOf(Loss loss) =>
         loss switch
         {
+            { State: LossState.PreparedTransactions, Count.Prepared.Count: var count } =>
+                $"{HumanReadable.Count(count, "prepared transaction")} of {SourceOf(loss)} "
+                    + $"{(count == 1 ? "is" : "are")} missing on {PrimaryOf(loss)}.",
             { Branch.RecoveryTarget: { } target, IsMerged: false } =>
                 $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}",
             { IsOfRestore: true, IsMerged: false } =>
@@ -129,8 +133,9 @@ internal static class LossDescription
         var failure = loss.Export?.Host is null ? loss.Copies.Failure : null;
         return string.Join(
             ' ',
-            CopiesOf(loss)
+            (loss.State is LossState.PreparedTransactions ? [] : CopiesOf(loss))
                 .Concat(WarningsOf(loss))
+                .Append(DescribePrepared(loss))
                 .Prepend(ShortfallOf(loss))
                 .Prepend(catchUp)
                 .Append(failure)
@@ -138,6 +143,14 @@ internal static class LossDescription
                 .OfType<string>()
         );
     }
+
+    static string? DescribePrepared(Loss loss) =>
+        loss.Count.Prepared is [_, ..] names
+            ? $"No merge brings back what was only prepared: {Quote(names.Take(PreparedMax))}"
+                + (names.Count > PreparedMax ? $", and {names.Count - PreparedMax} more." : ".")
+            : null;
+
+    static string Quote(IEnumerable<string> names) => string.Join(", ", names.Select(name => $"'{name}'"));
 
     static string? ShortfallOf(Loss loss) =>
         !loss.IsCountMerged && loss.MergedExportCommits is { } merged && merged < loss.Count.Commits
@@ -293,6 +306,8 @@ internal static class LossDescription
     static string LastCheckOf(Loss loss) =>
         loss switch
         {
+            { State: LossState.PreparedTransactions } =>
+                "Repeat the work of those that their coordinator has decided to commit, and then close this alert",
             { State: LossState.UnknownEnd, IsCutOff: true } =>
                 "Merge its later WAL from the archive, or compare with the records of the application, "
                     + "and then close this warning",
@@ -339,6 +354,8 @@ internal static class LossDescription
         foreach (var table in loss.Count.Tables.Take(TablesMax))
             yield return $"{table.Name} in {table.Database}: "
                 + $"{table.Inserted} inserted, {table.Updated} updated, {table.Deleted} deleted.";
+        if (loss.Count.Prepared.Count > PreparedMax)
+            yield return $"The prepared transactions are {Quote(loss.Count.Prepared)}.";
         foreach (var gap in loss.Export?.Gaps ?? [])
             yield return gap;
         foreach (var merge in loss.Merges)

@@ -40,7 +40,7 @@ internal static class LossReports
     )
     {
         var known = ledger.Find(rescue)?.Loss;
-        if (hasOnlyMergesOfRival && known is { Count.IsSplitWithoutClients: true })
+        if (hasOnlyMergesOfRival && rescue.Count.Prepared is [] && known is { Count.IsSplitWithoutClients: true })
             return ledger;
         var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id).ToArray();
         var instance =
@@ -52,7 +52,7 @@ internal static class LossReports
         var isExact =
             rescue is { Count.ReachesEnd: true, Fork: not null } && wasPrimary && stopped.All(one => one == instance);
         // A complete rescue without commits does not indicate a loss.
-        if (rescue is { Count.Commits: 0, Count.ReachesEnd: true } && !isExact)
+        if (rescue is { Count: { Commits: 0, Prepared: [], ReachesEnd: true } } && !isExact)
             return ledger;
         return ledger.Add((isExact ? rescue : rescue.WithOpenEnd()) with { Instance = instance });
     }

@@ -60,7 +60,7 @@ internal static class CopyPolicy
     /// <summary>Returns the place of the best copy that has something to merge.</summary>
     public static LossSource FindSource(this Loss loss)
     {
-        if (loss.IsMerged)
+        if (loss.IsMerged || loss.State is LossState.PreparedTransactions)
             return loss is { UnmergedHolders.Count: > 0, Count.ReachesEnd: false }
                 ? LossSource.StoppedMember
                 : LossSource.None;

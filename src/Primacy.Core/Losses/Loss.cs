@@ -77,6 +77,14 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public LossOutcome? Outcome { get; init; }
 
     public LossState State =>
+        StateOfCommits switch
+        {
+            LossState.Possible or LossState.UnknownEnd or LossState.Merged when Count.Prepared is not [] =>
+                LossState.PreparedTransactions,
+            var state => state,
+        };
+
+    LossState StateOfCommits =>
         this switch
         {
             // Scripts before version 0.4 do not state how far they reach.
@@ -221,9 +229,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public EquatableArray<InstanceId> UnmergedHolders =>
         IsCountMerged && !HasUncountedCommit && Copies.HeldTo <= Count.To ? [] : Copies.Holders;
 
-    /// <summary>Checks for a higher count, or for a recorded commit where a loss was merely possible.</summary>
+    /// <summary>
+    /// Checks for a higher count, a further prepared transaction, or a recorded commit of a merely possible loss.
+    /// </summary>
     public bool HasMoreCommitsThan(Loss other) =>
         Count.Commits > (other.Count.Commits ?? 0)
+        || Count.Prepared.Except(other.Count.Prepared).Any()
         || (HasUncountedCommit && other is { IsCertain: false, Count.Commits: null });
 
     /// <summary>Checks whether two accounts are about one branch.</summary>

@@ -25,6 +25,12 @@ internal sealed record LossCount
     /// <summary>The databases in which the counted commits changed something; empty unless all are known.</summary>
     public EquatableArray<string> Databases { get; private init; }
 
+    /// <summary>
+    /// The identifiers of the transactions that were prepared in the branch, and have not ended there. They are not
+    /// among <see cref="Commits"/>, and no merge brings them back.
+    /// </summary>
+    public EquatableArray<string> Prepared { get; private init; }
+
     /// <summary>The position up to which <see cref="Commits"/> lacks none; null if unknown.</summary>
     public Lsn? To { get; private init; }
 
@@ -84,6 +90,13 @@ internal sealed record LossCount
             Period = CommitPeriod.Covering(all.Select(one => one.Period)),
             Tables = SelectTables(all),
             Databases = [.. highest.SelectMany(one => one.Databases).Distinct()],
+            Prepared =
+            [
+                .. readings
+                    .Where(one => !readings.Exists(other => HasEndsOfPrepared(other, one)))
+                    .SelectMany(one => one.Prepared)
+                    .Distinct(),
+            ],
             To = to < fork ? fork : to,
             ReachesEnd = reachesEnd,
         };
@@ -120,6 +133,15 @@ internal sealed record LossCount
             }
             : reading;
     }
+
+    /// <summary>Checks for an export that has read further, and so shows which ones have stayed prepared.</summary>
+    static bool HasEndsOfPrepared(LossReading later, LossReading earlier) =>
+        later.Source is ReadingSource.Export
+        && (
+            later.To > earlier.To
+                ? later.Commits >= earlier.Commits
+                : later.ReachesEnd && later.Commits > earlier.Commits
+        );
 
     /// <summary>A reading that has failed before its first commit does not show that there is none.</summary>
     static bool HasEvidence(LossReading reading) => reading is not { Commits: 0, To: null, ReachesEnd: false };

@@ -16,7 +16,7 @@ internal static class LossEvidence
             return loss.IsExact ? loss.ToMergeOutcome() : null;
         var proof = loss switch
         {
-            { IsCounted: true } or { HasUncountedCommit: true } => null,
+            { IsCounted: true } or { HasUncountedCommit: true } or { Count.Prepared.Count: > 0 } => null,
             { MayBeSwitchover: true, Branch.IsShutdownAtFork: true } =>
                 $"{loss.Kept} has all WAL up to the shutdown of {loss.Instance}",
             { IsExact: true } => $"{loss.Instance} has no commit after the fork",

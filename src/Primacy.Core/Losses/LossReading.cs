@@ -38,6 +38,9 @@ internal sealed record LossReading(ReadingSource Source, long? Commits)
     /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
+    /// <inheritdoc cref="LossCount.Prepared"/>
+    public EquatableArray<string> Prepared { get; init; }
+
     /// <summary>Returns the reading of a commit record that was not counted.</summary>
     public static LossReading OfCommit(Lsn end) => new(ReadingSource.Wal, null) { LastCommit = end };
 
@@ -64,6 +67,7 @@ internal sealed record LossReading(ReadingSource Source, long? Commits)
         && (To == other.To || To > other.To)
         && (LastCommit == other.LastCommit || LastCommit > other.LastCommit)
         && (ReachesEnd || !other.ReachesEnd)
+        && (Prepared == other.Prepared || To > other.To)
         && CommitPeriod.Covering(Period, other.Period) == Period
         && (
             Commits == other.Commits

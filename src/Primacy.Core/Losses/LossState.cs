@@ -24,6 +24,9 @@ internal enum LossState
     /// </summary>
     UnknownEnd,
 
+    /// <summary>Prepared transactions are missing. Any known commits are merged.</summary>
+    PreparedTransactions,
+
     /// <summary>The branch is merged up to its end.</summary>
     Merged,
 }

@@ -72,6 +72,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
+    /// <inheritdoc cref="LossCount.Prepared"/>
+    public EquatableArray<string> Prepared { get; init; }
+
     /// <summary>The parts that it lacks, or for saved WAL why it has no export.</summary>
     public EquatableArray<Gap> Gaps { get; init; }
 
@@ -152,13 +155,14 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
             Period = Period,
             Tables = Tables,
             Databases = Databases,
+            Prepared = Prepared,
         };
     }
 
     ReadingContent FindContent() =>
         this switch
         {
-            { Commits: 0 } or { MayHaveOptions: true } => ReadingContent.Any,
+            { Commits: 0 } or { MayHaveOptions: true } or { Prepared.Count: > 0 } => ReadingContent.Any,
             { Tables: [] } or { HasOnlyMergesOfRival: true } => ReadingContent.NoOwnRows,
             { Kind: CopyKind.Count } when Tables.Any(IsOfMerge) => ReadingContent.Merge,
             _ => ReadingContent.Any,

@@ -15,8 +15,11 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     const byte SegmentSwitch = 0x40;
     const byte ImageForHint = 0xA0;
 
+    readonly PreparedTransactions _prepared = new();
     WalReader _reader = new(start);
     int _emptyPages;
+    Lsn? _lastCommit;
+    long _commits;
 
     /// <summary>The position of the next page to add; null if the scan is finished.</summary>
     public Lsn? Next { get; private set; } = start;
@@ -29,11 +32,11 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     /// <summary>True if a record begins or ends at the fork. Otherwise this is the WAL of another history.</summary>
     public bool HasFork { get; private set; }
 
-    /// <summary>The end of the last commit after the fork; null if there is none.</summary>
-    public Lsn? LastCommit { get; private set; }
+    /// <summary>The end of the last of <see cref="Commits"/>; null if there is none.</summary>
+    public Lsn? LastCommit => new[] { _lastCommit, _prepared.Last }.Max();
 
-    /// <summary>The number of commits after the fork.</summary>
-    public long Commits { get; private set; }
+    /// <summary>The number of commits after the fork, and of the transactions that stay prepared there.</summary>
+    public long Commits => _commits + _prepared.ListAfter(fork).Count;
 
     /// <summary>The start of the last checkpoint before the fork; null if none was read.</summary>
     public Lsn? Checkpoint { get; private set; }
@@ -91,12 +94,12 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
             EndsWithShutdown = record is { ResourceManager: ResourceManager.Xlog, Operation: ShutdownCheckpoint };
         if (End <= fork)
             Checkpoint = TransactionBaseline.FindCheckpoint(record) ?? Checkpoint;
-        else if (
-            record.ResourceManager is ResourceManager.Transaction
-            && TransactionEnd.TryRead(record, out var end)
-            && end.IsCommit
-        )
-            (LastCommit, Commits) = (End, Commits + 1);
+        else if (record.ResourceManager is ResourceManager.Transaction)
+        {
+            _prepared.Add(record);
+            if (TransactionEnd.TryRead(record, out var end) && end.IsCommit)
+                (_lastCommit, _commits) = (End, _commits + 1);
+        }
     }
 
     /// <summary>The recovery before a rewind logs in, which sets hints and prunes pages, and then switches.</summary>

@@ -5,8 +5,8 @@ using Primacy.Topology;
 namespace Primacy.Wal;
 
 /// <summary>
-/// Counts committed transactions, and those with client data, from a server's records. Memory is only needed for
-/// transactions in progress.
+/// Counts committed transactions, and those with client data, from a server's records. A transaction that stays
+/// prepared counts as a client's commit. Memory is only needed for transactions in progress.
 /// </summary>
 internal sealed class TransactionCounter
 {
@@ -29,6 +29,7 @@ internal sealed class TransactionCounter
     readonly Lsn _start;
     readonly Bookkeeping? _bookkeeping;
     Queue<ClientCommit> _newest = new();
+    PreparedTransactions _prepared = new();
     DateTimeOffset? _promotedAt;
     uint _lastClientTransaction;
     TransactionBaseline _baseline;
@@ -81,13 +82,19 @@ internal sealed class TransactionCounter
         private set;
     }
 
-    public TransactionCounts Counts =>
-        new(From, To, _commits, _clientCommits, _firstAt, _lastAt)
+    public TransactionCounts Counts
+    {
+        get
         {
-            LongestPause = _longestPause.Length,
-            ResumedAt = _longestPause.End,
-            LastCommit = _lastCommit,
-        };
+            var prepared = _prepared.ListAfter(From).Count;
+            return new(From, To, _commits + prepared, _clientCommits + prepared, _firstAt, _lastAt)
+            {
+                LongestPause = _longestPause.Length,
+                ResumedAt = _longestPause.End,
+                LastCommit = prepared > 0 && _prepared.Last.MayBeAbove(_lastCommit) ? _prepared.Last : _lastCommit,
+            };
+        }
+    }
 
     /// <summary>Returns the counts with a copy of <see cref="TransactionCounts.Newest"/>.</summary>
     public TransactionCounts ListCommits() =>
@@ -104,7 +111,11 @@ internal sealed class TransactionCounter
     /// <param name="firstAt">Time of the first client commit after it.</param>
     public TransactionCounter Excluding(TransactionCounter beginning, DateTimeOffset? firstAt)
     {
-        var rest = new TransactionCounter(this, _clientTransactions, beginning.To, To) { _newest = _newest };
+        var rest = new TransactionCounter(this, _clientTransactions, beginning.To, To)
+        {
+            _newest = _newest,
+            _prepared = _prepared,
+        };
         rest._commits = _commits - beginning._commits;
         rest._clientCommits = _clientCommits - beginning._clientCommits;
         if (rest._clientCommits > 0)
@@ -122,6 +133,7 @@ internal sealed class TransactionCounter
         To = record.End;
         if (record.ResourceManager == ResourceManager.Transaction)
         {
+            _prepared.Add(record);
             if (TransactionEnd.TryRead(record, out var end))
                 Add(end);
         }

@@ -9,26 +9,28 @@ namespace Primacy.Wal;
 /// <param name="CompressionFlags">All flags of compressed page images in access/xlogrecord.h.</param>
 /// <param name="DroppedStatisticsBytes">The size of xl_xact_stats_item in access/xact.h.</param>
 /// <param name="NextTransactionOffset">The offset of nextXid in CheckPoint, in catalog/pg_control.h.</param>
+/// <param name="PrepareHeaderBytes">The size of xl_xact_prepare in access/xact.h.</param>
 internal sealed record WalFormat(
     int Major,
     ushort Magic,
     ushort OverwriteFlag,
     byte CompressionFlags,
     uint DroppedStatisticsBytes,
-    uint NextTransactionOffset
+    uint NextTransactionOffset,
+    int PrepareHeaderBytes
 )
 {
     /// <summary>All supported versions, in ascending order.</summary>
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static EquatableArray<WalFormat> All { get; } =
     [
-        new(13, 0xD106, 8, 0x02, 12, 24),
-        new(14, 0xD10D, 8, 0x02, 12, 24),
-        new(15, 0xD110, 8, 0x1C, 12, 24),
-        new(16, 0xD113, 8, 0x1C, 12, 24),
-        new(17, 0xD116, 8, 0x1C, 12, 24),
-        new(18, 0xD118, 8, 0x1C, 16, 24),
-        new(19, 0xD122, 4, 0x1C, 16, 32),
+        new(13, 0xD106, 8, 0x02, 12, 24, 64),
+        new(14, 0xD10D, 8, 0x02, 12, 24, 64),
+        new(15, 0xD110, 8, 0x1C, 12, 24, 72),
+        new(16, 0xD113, 8, 0x1C, 12, 24, 72),
+        new(17, 0xD116, 8, 0x1C, 12, 24, 72),
+        new(18, 0xD118, 8, 0x1C, 16, 24, 72),
+        new(19, 0xD122, 4, 0x1C, 16, 32, 72),
     ];
 
     /// <summary>The supported versions as text: "13 to 19".</summary>

@@ -6,7 +6,9 @@ namespace Primacy.Wal;
 internal sealed class WalSurvey(Lsn start)
 {
     readonly HashSet<uint> _open = [];
+    readonly PreparedTransactions _prepared = new();
     uint? _next;
+    Lsn _lastCommit = start;
 
     /// <summary>The next transaction ID before the last hole, if none was open there, until it is compared.</summary>
     uint? _nextAtHole;
@@ -20,8 +22,11 @@ internal sealed class WalSurvey(Lsn start)
     /// <summary>The end of the last valid record.</summary>
     public Lsn End { get; private set; } = start;
 
-    /// <summary>The position after which all was read and has no commit, up to the <see cref="Tail"/>.</summary>
-    public Lsn LastCommit { get; private set; } = start;
+    /// <summary>
+    /// The position after which all was read and has no commit, up to the <see cref="Tail"/>. A transaction that stays
+    /// prepared counts as one.
+    /// </summary>
+    public Lsn LastCommit => Lsn.Max(_lastCommit, _prepared.Last ?? default);
 
     /// <summary>Notes that reading has failed at or before a position, and continues at a later page.</summary>
     public void Skip(Lsn failed, Lsn page) => Tail = new(Tail?.From ?? Lsn.Min(End, failed), page);
@@ -32,16 +37,19 @@ internal sealed class WalSurvey(Lsn start)
         {
             Holes.Add(hole);
             // The rest of a commit may be on the first page after the hole.
-            (Tail, LastCommit, _nextAtHole) = (null, record.Lsn, _open.Count == 0 ? _next : null);
+            (Tail, _lastCommit, _nextAtHole) = (null, record.Lsn, _open.Count == 0 ? _next : null);
         }
         End = record.End;
         if (_nextAtHole is { } expected && default(TransactionBaseline).With(record, Holes[^1].To).Next is { } found)
             (Holes[^1], _nextAtHole) = (Holes[^1] with { IsIdle = found == expected }, null);
         if (record.TransactionId is not 0 and var id && _open.Add(id) && (int)(id - (_next ?? id)) >= 0)
             _next = id + 1;
-        if (record.ResourceManager is not ResourceManager.Transaction || !TransactionEnd.TryRead(record, out var end))
+        if (record.ResourceManager is not ResourceManager.Transaction)
             return;
-        LastCommit = end.IsCommit ? record.End : LastCommit;
+        _prepared.Add(record);
+        if (!TransactionEnd.TryRead(record, out var end))
+            return;
+        _lastCommit = end.IsCommit ? record.End : _lastCommit;
         _open.Remove(end.TransactionId);
         for (var i = 0; i < end.SubtransactionCount; i++)
             _open.Remove(end.Subtransaction(i));

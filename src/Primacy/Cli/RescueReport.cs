@@ -39,7 +39,8 @@ internal sealed class RescueReport(CommandCall call) : IRescueReport
                 Tables: [.. result.Tables.Take(TablesMax)],
                 Gaps: [.. Gap.Describe(result.Gaps).Take(GapsMax)],
                 Databases: result.Databases.Count <= TablesMax ? [.. result.Databases] : null,
-                OnlyMerges: result.HasOnlyMergesOfRival ? true : null
+                OnlyMerges: result.HasOnlyMergesOfRival ? true : null,
+                Prepared: result.Prepared is [] ? null : [.. result.Prepared.Take(TablesMax)]
             )
         );
     }

@@ -32,6 +32,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
             Databases = [.. saved.Databases ?? []],
+            Prepared = read.Sides[0].Prepared,
             HasOnlyMergesOfRival = saved.OnlyMergesOfRival && read is { Unapplied: [], Gaps: [] },
         };
         if (result.IsEmpty)
@@ -41,6 +42,8 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
                 ? "The server has no transactions that the primary lacks."
                 : $"Rescued {HumanReadable.Count(result.Commits, "transaction")}. The rows are in {path}."
         );
+        foreach (var name in result.Prepared)
+            report($"The transaction '{name}' was only prepared, so no merge brings it back.");
         foreach (var gap in read.NotCovered)
             report($"Not covered: {gap}");
         if (read.Unapplied is [var first, ..])
@@ -84,10 +87,13 @@ internal sealed record RescueResult(Lsn Fork, long Commits, EquatableArray<LostT
     /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
+    /// <inheritdoc cref="LossCount.Prepared"/>
+    public EquatableArray<string> Prepared { get; init; }
+
     /// <inheritdoc cref="SavedCopy.HasOnlyMergesOfRival"/>
     public bool HasOnlyMergesOfRival { get; init; }
 
-    public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
+    public bool IsEmpty => Commits == 0 && Prepared.Count == 0 && Gaps.Count == 0;
 
     /// <summary>True if each gap is an unlogged table, whose files a rejoin keeps.</summary>
     public bool LacksOnlyUnloggedTables => Gaps.All(gap => gap.Kind is GapKind.UnloggedTable);

@@ -62,6 +62,12 @@ internal sealed class DivergenceBuilder(
         new(side.Instance, side.Changes.Fork, side.CoveredTo, side.Changes.Commits)
         {
             HasWorkWithoutRows = side.HasBareDraws || side.Changes.Uncounted.Commits > 0,
+            Prepared =
+            [
+                .. side
+                    .Changes.Prepared.ListAfter(side.Changes.Fork)
+                    .Select(name => HiddenCharacters.ReplaceWithSpaces(name)),
+            ],
         };
 
     public static DivergedTableSide Describe(BranchReader side, TableChanges changes) =>

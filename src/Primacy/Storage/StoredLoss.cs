@@ -81,7 +81,8 @@ internal sealed record StoredLossReading(
     [property: JsonIgnore(Condition = WhenWritingDefault)] long Bookkeeping = 0,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<StoredLostTable>? Tables = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<string>? Databases = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<string>? Databases = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<string>? Prepared = null
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);

@@ -112,7 +112,7 @@ public sealed class LossReadingTests
         var number = random.Next(5);
         Lsn? position = number == 0 ? null : new(0x4F00 + 0x100 * (ulong)number);
         var time = DateTimeOffset.UnixEpoch.AddSeconds(number);
-        return random.Next(12) switch
+        return random.Next(13) switch
         {
             0 => reading with { Source = (ReadingSource)number },
             1 => reading with { Commits = number == 4 ? null : number },
@@ -125,6 +125,7 @@ public sealed class LossReadingTests
             8 => reading with { Bookkeeping = number % 2 },
             9 => reading with { Period = number == 0 ? null : new(time, time.AddSeconds(random.Next(3))) },
             10 => reading with { Tables = number == 0 ? [] : [new("shop", $"t{number % 2}", number / 2, 0, 0)] },
+            11 => reading with { Prepared = number < 2 ? [] : [$"p{number % 2}"] },
             _ => reading with { Databases = number < 2 ? [] : [$"d{number % 2}"] },
         };
     }

@@ -34,7 +34,8 @@ public sealed class LossStateTests
         var counted = recorded.Counted(2, isExact: false, to: new(0x5200));
         var merged = counted.WithMerges([new("shop", default, Carried: 2, Held: 0, Exported: 2)]);
         var read = merged.Counted(2, isExact: false, to: new(0x5400));
-        Loss[] steps = [possible, unread, recorded, counted, merged, read, read.Counted(2, isExact: true)];
+        var prepared = read.WithReadings(TestReadings.Export(2) with { Prepared = ["transfer"] });
+        Loss[] steps = [possible, unread, recorded, counted, merged, read, prepared, read.Counted(2, isExact: true)];
 
         Assert.Equal(Enum.GetValues<LossState>(), steps.Select(loss => loss.State));
     }

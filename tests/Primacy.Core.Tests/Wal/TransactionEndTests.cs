@@ -88,7 +88,7 @@ public sealed class TransactionEndTests
         var text = Running();
         text.Insert(10, UserTable);
         text.Add(ResourceManager.Transaction, 0x00, 10, BitConverter.GetBytes(2_000_000L));
-        text.Add(ResourceManager.Transaction, 0x10, 11, new byte[8]);
+        text.Add(ResourceManager.Transaction, 0x50, 11, new byte[8]);
 
         var counted = WalReaderExtensions.Count(text, text.Start).Counts;
 

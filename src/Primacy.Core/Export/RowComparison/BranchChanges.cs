@@ -56,6 +56,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     /// <summary>Only filled if there is a <see cref="Log"/>.</summary>
     public UncountedChanges Uncounted { get; } = new();
 
+    public PreparedTransactions Prepared { get; } = new();
+
     /// <summary>The first commit with changes that a snapshot lacks; null if there is none.</summary>
     public Lsn? FirstHidden { get; private set; }
 
@@ -309,6 +311,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 
     void AddTransactionEnd(in WalRecord record)
     {
+        Prepared.Add(record);
         if (!TransactionEnd.TryRead(record, out var end))
             return;
         if (!end.IsValid)

@@ -95,6 +95,9 @@ internal sealed record DivergedSide(InstanceId Instance, Lsn Fork, Lsn To, long 
     /// <summary>True if a transaction has only moved a sequence, changed an option or sent a message.</summary>
     public bool HasWorkWithoutRows { get; init; }
 
+    /// <summary>The identifiers of the transactions that were prepared after the fork, and have not ended.</summary>
+    public EquatableArray<string> Prepared { get; init; }
+
     public static DivergedSide Longest(IEnumerable<DivergedSide> same) => same.MinBy(side => side.Fork.Value)!;
 }
 

@@ -27,6 +27,8 @@ internal sealed class BranchSurvey(Lsn fork, int sizeMax)
     /// <summary>The IDs of the first of them that were not prepared.</summary>
     public List<uint> FirstCommits { get; } = [];
 
+    public PreparedTransactions Prepared { get; } = new();
+
     /// <summary>The transactions whose rows do not fit.</summary>
     public HashSet<uint> Omitted { get; } = [];
 
@@ -97,8 +99,10 @@ internal sealed class BranchSurvey(Lsn fork, int sizeMax)
         var content = WalRecordContent.Of(record);
         switch (record.ResourceManager)
         {
-            case ResourceManager.Transaction when TransactionEnd.TryRead(record, out var end):
-                AddEnd(end, isLost: end.IsCommit && record.Lsn >= fork);
+            case ResourceManager.Transaction:
+                Prepared.Add(record);
+                if (TransactionEnd.TryRead(record, out var end))
+                    AddEnd(end, isLost: end.IsCommit && record.Lsn >= fork);
                 break;
             case ResourceManager.Storage when record.Lsn >= fork && record.Operation == HeapRecord.CreateFile:
                 var cursor = new ByteCursor(content.Main);

@@ -88,7 +88,8 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         if (Read(survey.Add, cancellation) is { } unread)
             Gaps.Add(new(GapKind.UnreadWal, Side, unread));
         var result = new DataDivergence { At = time.GetUtcNow(), Sides = [] };
-        IsEmpty = proven is not null && Gaps.Count == 0 && survey.Commits.Count == 0;
+        IsEmpty =
+            proven is not null && Gaps.Count == 0 && survey.Commits.Count == 0 && survey.Prepared.ListAfter(fork) is [];
         if (IsEmpty)
             return result;
         Progress?.Invoke(0.08);

@@ -61,7 +61,9 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
         {
             Timeline = side.Timeline is { } timeline ? new(timeline) : null,
             IsOfStandby = side.Standby,
-            To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null }) ? Lsn.Parse(to) : null,
+            To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null } or { Prepared: not null })
+                ? Lsn.Parse(to)
+                : null,
             Commits = side.Commits,
             Applicable = side.Applicable,
             Period = side.Period,
@@ -72,6 +74,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             Bookkeeping = side.Commits > 0 ? side.Bookkeeping : 0,
             Tables = [.. side.Tables],
             Databases = [.. side.Databases ?? []],
+            Prepared = [.. side.Prepared ?? []],
             Gaps = ListGaps(),
             At = At,
             IsShared = Sides.Length > 1,
@@ -180,6 +183,10 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool OnlyMergesOfRival { get; init; }
 
+    /// <inheritdoc cref="DivergedSide.Prepared"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string[]? Prepared { get; init; }
+
     /// <summary>True if tables were left out of <see cref="Tables"/>. It is not stored.</summary>
     bool HasOmittedTables { get; init; }
 
@@ -227,6 +234,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
         {
             Databases = report.Complete ? [.. databases] : null,
             To = side.To,
+            Prepared = side.Prepared is [] ? null : [.. side.Prepared],
             WorkWithoutRows = side.HasWorkWithoutRows,
             OnlyRows =
                 report.Complete

@@ -106,10 +106,14 @@ internal sealed record DivergedSideReport(string Instance, string Fork, string T
     /// <inheritdoc cref="DivergedSide.HasWorkWithoutRows"/>
     internal bool HasWorkWithoutRows { get; init; }
 
+    /// <inheritdoc cref="DivergedSide.Prepared"/>
+    internal EquatableArray<string> Prepared { get; init; }
+
     public static DivergedSideReport From(DivergedSide side) =>
         new(side.Instance.Name, side.Fork.ToString(), side.To.ToString(), side.Commits)
         {
             HasWorkWithoutRows = side.HasWorkWithoutRows,
+            Prepared = side.Prepared,
         };
 }
 

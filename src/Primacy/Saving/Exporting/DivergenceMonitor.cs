@@ -201,7 +201,9 @@ internal sealed partial class DivergenceMonitor(
             var divergence = await sides.CountAsync(deadline.Token);
             var report = RowComparisonReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
-            var writers = divergence.Sides.Where(side => side.Commits > 0 || side.HasWorkWithoutRows);
+            var writers = divergence.Sides.Where(side =>
+                side.Commits > 0 || side.HasWorkWithoutRows || side.Prepared is not []
+            );
             var mayBeLost = ExportPolicy.MayBeLost(writers.Select(side => side.Instance), snapshot.View);
             if (exports is not null && reading.Incident is { } incident && mayBeLost)
             {

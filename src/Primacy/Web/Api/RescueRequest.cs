@@ -16,6 +16,7 @@ namespace Primacy.Web.Api;
 /// <param name="Error">The reason of a failure.</param>
 /// <param name="Databases">All databases with changed rows or definitions; null if some may be missing.</param>
 /// <param name="OnlyMerges">True if it has nothing but merges of rows from the other side of its fork.</param>
+/// <param name="Prepared">The identifiers of the transactions that were prepared after the fork, and not ended.</param>
 internal sealed record RescueRequest(
     string? System = null,
     long? Timeline = null,
@@ -27,5 +28,6 @@ internal sealed record RescueRequest(
     IReadOnlyList<string>? Gaps = null,
     string? Error = null,
     IReadOnlyList<string>? Databases = null,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] bool? OnlyMerges = null
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] bool? OnlyMerges = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] IReadOnlyList<string>? Prepared = null
 );

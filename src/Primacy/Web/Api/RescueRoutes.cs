@@ -99,6 +99,7 @@ internal sealed class RescueRoutes(
             ReachesEnd = body.Error is null && gaps.Count == 0,
             Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
             Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
+            Prepared = [.. (body.Prepared ?? []).Take(TablesMax).Select(Clean)],
         };
         return new(new(host), new("the primary"), new((uint)timeline), ReadFork(body.Fork))
         {

@@ -60,9 +60,11 @@ public sealed class DivergenceReaderTests
             2,
             [.. Work(2), "UPDATE emptied SET x = 2 WHERE x = 1", "CREATE TABLE created AS SELECT 1"]
         );
+        await servers.RunAsync(1, "BEGIN; INSERT INTO accounts (id) VALUES (9002); PREPARE TRANSACTION 'transfer 7'");
 
         var result = await ReadAsync(servers, 1, 2);
 
+        Assert.Equal(["transfer 7"], result.Sides.SelectMany(side => side.Prepared));
         await AssertExactAsync(servers, result, atFork, 1, 2);
         // Of 100 rows with the same keys, each side has deleted two others; one more is from ON CONFLICT.
         Assert.Equal(97, Find(result, "accounts").ClashingKeys);
