@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
@@ -88,9 +89,11 @@ internal sealed partial class LossRegistry(
     {
         lock (_gate)
         {
-            var ledger = change(LedgerOf(cluster));
+            var before = LedgerOf(cluster);
+            var ledger = change(before);
             foreach (var one in ledger.Changes)
                 Apply(one);
+            LogIfInvalid(before, ledger);
             return ledger;
         }
     }
@@ -157,6 +160,19 @@ internal sealed partial class LossRegistry(
             {
                 return fault.Message;
             }
+        }
+    }
+
+    /// <summary>A change that violates a rule is applied all the same, because it may be the alert of a loss.</summary>
+    void LogIfInvalid(LossLedger before, LossLedger after)
+    {
+        try
+        {
+            LedgerInvariants.Assert(before, after);
+        }
+        catch (UnreachableException fault)
+        {
+            logger.LogIfDefect($"Checking the losses of {after.Cluster}", fault);
         }
     }
 

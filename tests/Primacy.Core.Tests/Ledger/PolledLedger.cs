@@ -39,6 +39,7 @@ sealed class PolledLedger(bool inPods = false)
 
     public void Apply(LossLedger changed)
     {
+        LedgerInvariants.Assert(Ledger, changed);
         _incidents = changed.Incidents;
         Notified.AddRange(
             changed.Changes.Select(one => one.Event).OfType<IncidentEvent>().Where(one => one.IsNotified)

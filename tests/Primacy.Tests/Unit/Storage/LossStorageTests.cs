@@ -187,6 +187,22 @@ public sealed class LossStorageTests : IDisposable
     }
 
     [Fact]
+    public void Change_ThatViolatesARule_IsLoggedAndStored()
+    {
+        using var log = new LogLines();
+        var losses = new LossRegistry(_first, _ => { }, TimeProvider.System, log.CreateLogger<LossRegistry>());
+        var key = losses.Change("orders", ledger => ledger.Add(Saved)).Incidents[0].Key;
+
+        losses.Change(
+            "orders",
+            ledger => ledger.Update(key, loss => loss with { Outcome = new(LossEnding.Merged, "") })
+        );
+
+        Assert.Contains(log.All, line => line.Contains("internal error", StringComparison.Ordinal));
+        Assert.NotNull(Assert.Single(_first.LoadLosses()).ResolvedAt);
+    }
+
+    [Fact]
     public void Branches_AreReadAsWritten()
     {
         var branch = new LiveBranch(new("db1"), new(7), new(2))
