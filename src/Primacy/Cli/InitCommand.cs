@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Configuration.Setup;
+using Primacy.Files;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -255,6 +256,12 @@ internal sealed class InitCommand(CommandCall call)
             cluster.RepairLogin?.PasswordFile,
         ];
         string[] created = [.. secrets.OfType<string>().Distinct().Where(path => !File.Exists(path))];
+        // Any other name may be a password, which a file of that name would show to everyone.
+        if (Array.Find(created, path => path != files.Token && Path.GetExtension(path) is not ".password") is { } other)
+            throw new SetupException(
+                $"the password file {InputFile.Show(other)} does not exist. Create it, or let 'passwordFile' end with "
+                    + ".password, so that init creates it"
+            );
         _changes.AddRange(created.Select(path => $"Write {path}."));
         _changes.AddRange(before is null ? [$"Write {files.Configuration}."] : draft.Changes);
         if (IsDryRun)

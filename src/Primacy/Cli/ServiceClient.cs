@@ -228,7 +228,7 @@ internal static class ServiceConnection
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            throw new IOException($"cannot read '{path}': {fault.Message}", fault);
+            throw new IOException($"cannot read '{InputFile.Show(path)}': {fault.Message}", fault);
         }
     }
 }

@@ -74,7 +74,7 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
             ? "its certificate is for another host name"
             : $"its certificate is not valid: {string.Join(", ", chain?.ChainStatus.Select(one => one.Status) ?? [])}";
 
-    static T Read<T>(string path, Func<string, T> read)
+    T Read<T>(string path, Func<string, T> read)
     {
         try
         {
@@ -83,7 +83,8 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
         catch (Exception fault)
             when (fault is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
-            throw new IOException($"cannot read '{path}': {fault.Message}", fault);
+            var shown = path == (KeyFile ?? CertificateFile) ? InputFile.Show(path) : path;
+            throw new IOException($"cannot read '{shown}': {fault.Message}", fault);
         }
     }
 }

@@ -13,9 +13,40 @@ internal static class InputFile
 
     const int BytesMax = 64 << 20;
 
+    /// <summary>
+    /// Returns a path as far as it exists, for a message about a file with a secret. The rest may be the secret
+    /// itself, typed in place of the file's name.
+    /// </summary>
+    public static string Show(string path)
+    {
+        if (Path.Exists(path))
+            return path;
+        var directory = Path.GetDirectoryName(path);
+        while (directory is [_, ..] && !Directory.Exists(directory))
+            directory = Path.GetDirectoryName(directory);
+        return Path.Join(directory, "…");
+    }
+
+    /// <summary>Opens a file. Unlike those of .NET, its errors name only what <see cref="Show"/> returns.</summary>
+    public static FileStream Open(string path)
+    {
+        try
+        {
+            return File.OpenRead(path);
+        }
+        catch (UnauthorizedAccessException)
+        {
+            throw new UnauthorizedAccessException($"no permission to read {Show(path)}");
+        }
+        catch (IOException) when (!File.Exists(path))
+        {
+            throw new FileNotFoundException($"the file {Show(path)} does not exist");
+        }
+    }
+
     public static byte[] ReadAllBytes(string path, int bytesMax = BytesMax)
     {
-        using var file = File.OpenRead(path);
+        using var file = Open(path);
         return ReadAllBytes(file, bytesMax);
     }
 

@@ -54,7 +54,9 @@ internal sealed record PatroniApi(Uri Url, ClientTls Tls)
         foreach (var file in new[] { Tls.AuthorityFile, Tls.CertificateFile, Tls.KeyFile }.OfType<string>())
         {
             if (!await owner.SucceedsAsync("""[ -r "$1" ]""", file, cancellation))
-                throw new HookException($"the guard needs {file} for Patroni's REST API: let {owner.Name} read it");
+                throw new HookException(
+                    $"the guard needs {InputFile.Show(file)} for Patroni's REST API: let {owner.Name} read it"
+                );
         }
         using var client = new PatroniHttpClient(new() { Urls = [Url], Tls = Tls });
         try

@@ -144,7 +144,7 @@ internal sealed class KubernetesConnection : IDisposable
 
     static string Describe(KubernetesOptions options) =>
         options.Kubeconfig is { } file
-            ? $"Cannot use the kubeconfig {file}"
+            ? $"Cannot use the kubeconfig {InputFile.Show(file)}"
             : "Found neither a service account nor a usable kubeconfig (KUBECONFIG, ~/.kube/config)";
 
     /// <summary>

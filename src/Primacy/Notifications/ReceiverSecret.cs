@@ -37,7 +37,7 @@ internal sealed class ReceiverSecret
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            error = $"cannot be notified: reading {_file} failed: {e.Message}";
+            error = $"cannot be notified: reading {InputFile.Show(_file!)} failed: {e.Message}";
         }
         return error.Length == 0;
     }

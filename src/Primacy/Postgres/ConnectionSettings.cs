@@ -155,15 +155,15 @@ internal static class CredentialFiles
     public static void Check(ConnectionSettings settings)
     {
         if (settings is { Password: null, PasswordFile: { } passwordFile })
-            CheckReadable("password file", passwordFile);
+            CheckReadable("password file", passwordFile, isSecret: true);
         if (settings.SslMode is SslMode.Disable)
             return;
         if (settings.SslRootCert is { } root and not "system")
-            CheckReadable("sslrootcert", root);
+            CheckReadable("sslrootcert", root, isSecret: false);
         if (settings.SslCert is { } certificate)
-            CheckReadable("sslcert", certificate);
+            CheckReadable("sslcert", certificate, isSecret: false);
         if (settings.SslKey is { } key)
-            CheckReadable("sslkey", key);
+            CheckReadable("sslkey", key, isSecret: true);
     }
 
     /// <summary>Reads a file that contains only a password, without the trailing line break.</summary>
@@ -180,19 +180,19 @@ internal static class CredentialFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw Unreadable("password file", path, e);
+            throw Unreadable("password file", InputFile.Show(path), e);
         }
     }
 
-    static void CheckReadable(string description, string path)
+    static void CheckReadable(string description, string path, bool isSecret)
     {
         try
         {
-            using var file = File.OpenHandle(path);
+            using var file = InputFile.Open(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw Unreadable(description, path, e);
+            throw Unreadable(description, isSecret ? InputFile.Show(path) : path, e);
         }
     }
 

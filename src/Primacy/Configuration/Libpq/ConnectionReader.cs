@@ -250,7 +250,7 @@ internal sealed class TlsSettingsReader(ConnectionLayers layers, Problems proble
             return (certificate, key);
         problems.Add(
             layers.Find("sslkey")?.At ?? given?.At ?? new SourceLocation("sslkey"),
-            $"the key file '{key}' of the certificate '{certificate}' does not exist"
+            $"the key file '{InputFile.Show(key)}' of the certificate '{certificate}' does not exist"
         );
         return (null, null);
     }

@@ -34,7 +34,10 @@ internal static class ServiceFile
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                problems.Add(service.At, $"cannot read the service file {path}: {FilePermissions.DescribeError(e)}");
+                problems.Add(
+                    service.At,
+                    $"cannot read the service file {InputFile.Show(path)}: {FilePermissions.DescribeError(e)}"
+                );
                 return new ConnectionLayer();
             }
         }

@@ -159,7 +159,7 @@ internal sealed class DataSourceReader(ProcessEnvironment environment, ExporterV
             return variables.Use(variable);
         PassOver([variable], $"overridden by {fileVariable}");
         var (at, path) = (new SourceLocation(fileVariable), Path.GetFullPath(file.Value, environment.CurrentDirectory));
-        var text = problems.TryRead(at, $"cannot read {file.Value}", () => TextFile.Read(path));
+        var text = problems.TryRead(at, $"cannot read {InputFile.Show(path)}", () => TextFile.Read(path));
         return new Setting(text?.Trim() ?? "", at);
     }
 

@@ -123,22 +123,23 @@ internal static class AccessTokenReader
                 return value.Trim();
             problems.Add(
                 source.At,
-                $"cannot read the token of '{source.Name}': the environment variable {variable} is not set"
+                $"cannot read the token of '{source.Name}': the environment variable that 'variable' names is not set"
             );
             return null;
         }
-        var error = $"cannot read the token of '{source.Name}' from {source.File}";
+        var error = $"cannot read the token of '{source.Name}' from {InputFile.Show(source.File!)}";
         return problems.TryRead(source.At, error, () => ReadFile(source, problems));
     }
 
     static string ReadFile(AccessTokenSource source, Problems problems)
     {
+        var token = TextFile.Read(source.File!).Trim();
         if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(source.File!).HasFlag(UnixFileMode.OtherRead))
             problems.Warn(
                 source.At,
                 $"the token of '{source.Name}' is readable by all users: run 'chmod 640 {source.File}'"
             );
-        return TextFile.Read(source.File!).Trim();
+        return token;
     }
 }
 

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Files;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -42,11 +43,12 @@ internal static class LoginCheck
     static LoginFailure Describe(Exception fault, ConnectionSettings login, bool inPods)
     {
         var create = $"If the role does not exist, {PlatformAdvice.CreateRole(inPods, login.QuotedUser)}.";
+        var file = login.PasswordFile is { } path ? InputFile.Show(path) : "'passwordFile'";
         var (failure, detail) = ProbeFailureClassifier.Classify(fault, "it did not respond in time");
         var remedy = fault switch
         {
             ServerErrorException { SqlState: SqlStates.InvalidPassword } =>
-                $"\nPut the password of {login.User} in {login.PasswordFile ?? "'passwordFile'"}. {create}",
+                $"\nPut the password of {login.User} in {file}. {create}",
             ServerErrorException { SqlState: SqlStates.InvalidAuthorizationSpecification } =>
                 $"\n{create} If it exists, run: ALTER ROLE {login.QuotedUser} LOGIN;",
             _ => "",

@@ -159,7 +159,7 @@ internal sealed record TlsFiles
 
     /// <exception cref="WebOptionsException">A file cannot be read.</exception>
     public static TlsFiles Read(TlsOptions options) =>
-        new(options.Certificate.Read(), options.Key.Read(), options.ClientAuthorities?.Read());
+        new(options.Certificate.Read(), options.Key.Read(isSecret: true), options.ClientAuthorities?.Read());
 
     /// <summary>Returns the server's certificate with its chain.</summary>
     /// <exception cref="WebOptionsException">The certificate and key are missing or not a pair.</exception>

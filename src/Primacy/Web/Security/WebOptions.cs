@@ -50,7 +50,7 @@ internal sealed record PemSource
 
     /// <summary>Returns the current text; a file may have changed.</summary>
     /// <exception cref="WebOptionsException">The file cannot be read.</exception>
-    public string Read()
+    public string Read(bool isSecret = false)
     {
         try
         {
@@ -64,7 +64,10 @@ internal sealed record PemSource
                 UnauthorizedAccessException => "permission denied",
                 _ => fault.Message,
             };
-            throw new WebOptionsException($"{File} cannot be read: {reason}", fault);
+            throw new WebOptionsException(
+                $"{(isSecret ? InputFile.Show(File!) : File)} cannot be read: {reason}",
+                fault
+            );
         }
     }
 

@@ -124,7 +124,7 @@ public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<Share
         await File.WriteAllTextAsync(file, servers.Lab.Password + "\n", Cancellation);
 
         Assert.Equal(ProbeFailure.Configuration, missing.Failure);
-        Assert.Equal($"the password file {file} does not exist", missing.Detail);
+        Assert.Equal($"the password file {Path.GetDirectoryName(file)}/… does not exist", missing.Detail);
         Assert.Equal(ProbeFailure.Authentication, wrong.Failure);
         Assert.Equal(ServerRole.Primary, (await probe.ObserveStateAsync()).Role);
     }

@@ -113,7 +113,7 @@ public sealed class PostgresExporterEnvironmentTests : IDisposable
     {
         var errors = Errors(("DATA_SOURCE_URI", "db1"), ("DATA_SOURCE_USER_FILE", "/no/such/file"));
 
-        Assert.Equal(["DATA_SOURCE_USER_FILE: cannot read /no/such/file: no such file"], errors);
+        Assert.Equal(["DATA_SOURCE_USER_FILE: cannot read /…: no such file"], errors);
     }
 
     [Fact]

@@ -86,7 +86,7 @@ public sealed class ProbeTlsTests : IDisposable
         );
 
         Assert.Equal(ProbeFailure.Configuration, failure.Failure);
-        Assert.Equal("the sslkey /no/such.key does not exist", failure.Detail);
+        Assert.Equal("the sslkey /… does not exist", failure.Detail);
     }
 
     [Fact]

@@ -212,7 +212,7 @@ public sealed class SecuredServiceTests
 
         Assert.Equal(1, exit);
         Assert.Equal(
-            $"primacy: {service["web.yaml"]}:2:3: {service["server.key"]} cannot be read: there is no such file",
+            $"primacy: {service["web.yaml"]}:2:3: {service["…"]} cannot be read: there is no such file",
             errors
         );
     }
