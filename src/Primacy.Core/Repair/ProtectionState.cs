@@ -6,7 +6,10 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>The extent to which Primacy would fence a losing primary and save its commits without a person.</summary>
+/// <summary>
+/// The extent to which Primacy would fence a losing primary and save its commits without a person. The status, the
+/// readiness and the checklist of <c>primacy init</c> all show this result.
+/// </summary>
 /// <param name="Gaps">The reasons why the cluster is not protected. The first one is the thing to do.</param>
 internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<ProtectionGap> Gaps)
 {
@@ -20,6 +23,9 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
 
     /// <inheritdoc cref="RepairOptions.UnguardedPods"/>
     public EquatableArray<string> UnguardedPods { get; init; }
+
+    /// <summary>The gaps that the last check does not list for a member, because they concern the cluster.</summary>
+    public EquatableArray<ProtectionGap> ClusterGaps { get; init; }
 
     public string Title =>
         Level switch
@@ -46,8 +52,10 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
                     + "For that, set 'repair: protect'."
             );
         EquatableArray<ProtectionGap> gaps = [.. new ProtectionGaps(facts).Find()];
+        var unmet = (facts.Readiness?.Members ?? []).SelectMany(one => one.Requirements).Where(one => !one.IsMet);
         return new(gaps.Count == 0 ? ProtectionLevel.Protected : ProtectionLevel.Partly, gaps)
         {
+            ClusterGaps = [.. gaps.Where(gap => !unmet.Any(one => one.Name == gap.Name))],
             Hooks = facts.Hooks,
             HookFaults = [.. facts.Coverage.FindFaults()],
         };
@@ -77,7 +85,16 @@ internal sealed record ProtectionGap(
     string Detail,
     TimeSpan? WarnsAfter = null,
     DateTimeOffset ObservedAt = default
-);
+)
+{
+    /// <summary>True if a cluster with it is not ready. Other gaps are advice, or have an alert of their own.</summary>
+    public bool IsRequired { get; init; }
+
+    /// <summary>The hook that it is about; null if the cause is another one.</summary>
+    public HookFault? Hook { get; init; }
+
+    public RepairRequirement ToRequirement() => new(Name, false, Detail) { IsOptional = !IsRequired };
+}
 
 /// <summary>The facts that decide the protection of a cluster.</summary>
 /// <param name="Readiness">The last check with new logins; null if there was none.</param>
@@ -350,12 +367,12 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     IEnumerable<ProtectionGap> OfHooks() =>
         facts
             .Coverage.FindFaults()
-            .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At));
+            .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At) { Hook = one });
 
     /// <summary>As in pods, this raises no warning, because nothing has become worse.</summary>
     IEnumerable<ProtectionGap> OfHostHook() =>
         facts.SavesRows && View.Members.Count > 1 && facts.Coverage.FindNeverInstalled() is { } missing
-            ? [new("hook", missing.Detail)]
+            ? [new("hook", missing.Detail) { Hook = missing }]
             : [];
 
     /// <summary>A role that cannot see the hooks cannot read their copies, or what a rewind leaves.</summary>
@@ -366,15 +383,20 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             yield return new("fetch", LossDescription.DescribeRefusedFetch(View.InPods));
     }
 
+    /// <summary>A standby does not start with fewer senders than its primary has.</summary>
     IEnumerable<ProtectionGap> OfSenders() =>
         from primary in View.Primaries
-        let needed = primary.State?.Standbys.Count + RecordingNeed.SpareSenders + 1
+        let needed = primary.State?.Standbys.Count + RecordingNeed.CountSpareSenders(View) + 1
         where facts.SavesRows && View.Members.Count > 1 && primary.State?.Setup?.WalSendersMax < needed
         select new ProtectionGap(
             "senders",
-            $"Lost rows are not saved, because {primary.Id} has no WAL sender to spare. "
-                + $"Set max_wal_senders to at least {needed} on all members."
-        );
+            $"Lost rows are not saved, because {primary.Id} has too few WAL senders: Primacy takes one only if "
+                + $"{RecordingNeed.SpareSenders} stay free beside those of the standbys. Set max_wal_senders to at "
+                + $"least {needed} on all members, and restart them, the standbys first."
+        )
+        {
+            IsRequired = true,
+        };
 
     /// <summary>This raises no warning: values that were dropped lack the hook too, which does.</summary>
     IEnumerable<ProtectionGap> OfGuard()

@@ -385,16 +385,29 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Commands("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
             return checklist.Missing;
         }
-        foreach (var (title, command) in ListNextSteps(checklist.HookFaults, start, isRepeated))
+        foreach (var (title, command) in ListNextSteps(checklist.HookFaults, checklist.HasOtherGaps, start, isRepeated))
             _screen.Commands(title, [command]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
             _screen.Sentences($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return [];
     }
 
-    public static (string Title, string Command)[] ListNextSteps(List<HookFault> faults, string start, bool isRepeated)
+    public static (string Title, string Command)[] ListNextSteps(
+        List<HookFault> faults,
+        bool hasOtherGaps,
+        string start,
+        bool isRepeated
+    )
     {
         var end = isRepeated ? ", unless it runs:" : ":";
+        if (hasOtherGaps)
+            return
+            [
+                (
+                    $"The cluster is only partly protected until you follow the advice above. Start the service{end}",
+                    start
+                ),
+            ];
         if (faults is [])
             return [($"Nothing is missing. Start the service{end}", start)];
         if (faults.Exists(one => !one.IsFixedByInstall))

@@ -8,16 +8,24 @@ internal static class RepairReadinessOutput
 {
     public static void Write(ConsoleOutput screen, RepairReadinessReport report)
     {
+        // A released service sends neither the gaps nor the protection.
+        var gaps = report.Gaps ?? [];
         var state =
             report.Ready ? "ready"
-            : report.Requirements.Any(one => one.State is "missing") ? "not ready"
+            : report.Requirements.Any(one => one.State is "missing") || gaps.Any(one => one.State is "missing")
+                ? "not ready"
             : "not known to be ready";
-        screen.Line($"{ConsoleOutput.Sanitize(report.Cluster)}: {state} for a repair");
+        var level = report.Protection?.Level == ProtectionLevel.Partly.Word ? ", and only partly protected" : "";
+        screen.Line($"{ConsoleOutput.Sanitize(report.Cluster)}: {state} for a repair{level}");
+        if (gaps.Count > 0)
+            screen.Line("  for the whole cluster:");
+        foreach (var one in gaps)
+            WritePoint(screen, one.State, one.Name, one.Detail);
         foreach (var member in report.Requirements.GroupBy(one => one.Instance))
         {
             screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} becomes a second primary:");
             foreach (var one in member)
-                screen.Sentences(ConsoleOutput.Sanitize(one.Detail), $"    {one.State, -8} {one.Name, -10} ");
+                WritePoint(screen, one.State, one.Name, one.Detail);
         }
         // A released service does not send the field.
         if (report.Automation is { Count: > 0 } kinds)
@@ -37,6 +45,9 @@ internal static class RepairReadinessOutput
             screen.Sentences(ConsoleOutput.Sanitize(outcome.Key), "    ");
         }
     }
+
+    static void WritePoint(ConsoleOutput screen, string state, string name, string detail) =>
+        screen.Sentences(ConsoleOutput.Sanitize(detail), $"    {state, -8} {name, -10} ");
 
     static string Describe(string kind) =>
         kind switch

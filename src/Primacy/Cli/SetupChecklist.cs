@@ -25,6 +25,9 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     /// <summary>The hooks that the last run has advised. They are installed after the set-up, on other hosts.</summary>
     public List<HookFault> HookFaults { get; } = [];
 
+    /// <summary>True if the last run has found a reason, besides the hooks, why protection is only partial.</summary>
+    public bool HasOtherGaps { get; private set; }
+
     /// <summary>The lines of the last run that begin with "missing".</summary>
     public List<string> Missing { get; } = [];
 
@@ -39,6 +42,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     {
         Missing.Clear();
         HookFaults.Clear();
+        HasOtherGaps = false;
         if (TriesReceivers)
             await CheckReceiversAsync(firesAlert);
         else
@@ -47,7 +51,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         var user = await CommandUser.FindAsync(configFile, cancellation);
         await using var services = RepairServices.CreateForChecks(options, user, time);
         foreach (var cluster in options.Clusters)
-            await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);
+            await CheckAsync(cluster, services, cancellation);
         return IsReady;
     }
 
@@ -77,12 +81,15 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             );
     }
 
-    async Task CheckAsync(ClusterOptions cluster, RepairReadinessCheck check, CancellationToken cancellation)
+    async Task CheckAsync(ClusterOptions cluster, IServiceProvider services, CancellationToken cancellation)
     {
+        var check = services.GetRequiredService<RepairReadinessCheck>();
+        var context = services.GetRequiredService<RepairPolicy>().ReadContext(cluster.Name);
         var refusals = await Task.WhenAll(
             cluster.Instances.Select(one => LoginCheck.RunAsync(cluster, one.Connection, cancellation))
         );
-        var view = await ObserveAsync(cluster, cancellation);
+        var snapshot = await ObserveAsync(cluster, cancellation);
+        var view = snapshot.View;
         var answering = view.Members.Count(member => member.State is not null);
         screen.Line($"{cluster.Name}: {answering} of {cluster.Instances.Count} servers respond");
         var refused = cluster.Instances.Select(one => one.Instance.Id).Zip(refusals).ToDictionary();
@@ -125,7 +132,12 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             );
         foreach (var address in AddressStatus.OfAll(view).Where(_ => view.Primaries.Count > 0))
             Write(Describe(address));
-        CheckHooks(cluster, view, readiness);
+        WriteProtection(
+            new(view, snapshot.Assessment.Headline, context, readiness, check.SavesRows(cluster.Name))
+            {
+                Policy = cluster.Policy.Analysis,
+            }
+        );
         if (cluster.Repair is RepairMode.Protect && IsReady)
             RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
     }
@@ -145,18 +157,15 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         };
     }
 
-    void CheckHooks(ClusterOptions cluster, ClusterView view, RepairReadiness readiness)
+    /// <summary>Lists what the status would report. A missing login explains why a member is unchecked.</summary>
+    void WriteProtection(ProtectionFacts facts)
     {
-        var savesRows = cluster.Repair is not RepairMode.Observe && options.Splits.PolicyOf(cluster).ReadsRows;
-        if (view.InPods || view.Members.Count < 2 || !savesRows)
-            return;
-        MemberHooks[] hooks = [.. readiness.Members.Select(one => one.Hooks).OfType<MemberHooks>()];
-        var coverage = new HookCoverage(hooks, [], null, view.Platform, cluster.Name);
-        foreach (var fault in coverage.FindFaults().Prepend(coverage.FindNeverInstalled()).OfType<HookFault>())
-        {
-            Write(Advice("hook", fault.Detail));
-            HookFaults.Add(fault);
-        }
+        var state = ProtectionState.Of(facts);
+        var isExplained = !IsReady;
+        foreach (var gap in state.ClusterGaps.Where(one => !isExplained || one.Name is not ProtectionGaps.Unverified))
+            Write(gap.ToRequirement());
+        HookFaults.AddRange(state.Gaps.Select(gap => gap.Hook).OfType<HookFault>());
+        HasOtherGaps |= state.Level is ProtectionLevel.Partly && state.Gaps.Any(gap => gap.Hook is null);
     }
 
     /// <summary>Returns the points of a member. A dry run stands for the rejoin, which fails if that does.</summary>
@@ -166,7 +175,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         where !isOff || one.Name is "rows" or "record" or "members"
         where one.Name is "members" || !options.Splits.PolicyOf(cluster).IsReadOnly
         where one.Name is not "rejoin" || !member.Requirements.Any(other => other.Name is RejoinDryRun.Name)
-        where one is not { Name: "host", IsOptional: true }
+        where one is not ({ Name: "host", IsOptional: true } or { Name: "rescue" })
         let isNeeded = one.HasFailed
             || one.Name is "members"
             || (one.Name is "rows" && options.Splits.PolicyOf(cluster).ReadsRows)
@@ -177,12 +186,12 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         };
 
     /// <summary>A Patroni that is only late once is not reported.</summary>
-    async Task<ClusterView> ObserveAsync(ClusterOptions cluster, CancellationToken cancellation)
+    async Task<ClusterSnapshot> ObserveAsync(ClusterOptions cluster, CancellationToken cancellation)
     {
-        var view = (await new SingleCheck().RunAsync(cluster, time, cancellation)).View;
-        return view.Members.Any(member => view.IsPatroniSilent(member.Id))
-            ? (await new SingleCheck().RunAsync(cluster, time, cancellation)).View
-            : view;
+        var first = await new SingleCheck().RunAsync(cluster, time, cancellation);
+        return first.View.Members.Any(member => first.View.IsPatroniSilent(member.Id))
+            ? await new SingleCheck().RunAsync(cluster, time, cancellation)
+            : first;
     }
 
     void CheckLinks()

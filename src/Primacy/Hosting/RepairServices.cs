@@ -3,6 +3,7 @@ using Primacy.Export;
 using Primacy.Export.Reading;
 using Primacy.Incidents;
 using Primacy.Kubernetes.Events;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Repair;
@@ -82,6 +83,9 @@ internal static class RepairServices
         services.AddLogging();
         services.AddSingleton(time);
         services.AddSingleton<WatchedClusters>(() => options.Clusters);
+        services.AddSingleton<FindSavingPolicy>(name =>
+            options.Splits.PolicyOf(options.Clusters.FirstOrDefault(one => one.Name == name))
+        );
         if (user is not null)
             services.AddSingleton(user);
         AddChecks(services);

@@ -73,6 +73,18 @@ public sealed class ProtectionTrackerTests
 
         Assert.Equal("Partly Absent", Check(0));
         Assert.Contains("rows are not saved", _tracker.State!.Advice, StringComparison.Ordinal);
+        Assert.Equal(isProtect, _tracker.State.ClusterGaps.Any(gap => gap.IsRequired));
+    }
+
+    [Fact]
+    public void Gap_ThatAMemberLists_IsNotListedForTheClusterToo()
+    {
+        _context = Protect with { Mode = RepairMode.Propose };
+
+        Check(0, "fence");
+
+        Assert.Equal(["fence", "mode"], _tracker.State!.Gaps.Select(gap => gap.Name));
+        Assert.Equal("mode", Assert.Single(_tracker.State.ClusterGaps).Name);
     }
 
     [Fact]

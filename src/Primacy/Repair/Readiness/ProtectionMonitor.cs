@@ -46,6 +46,7 @@ internal sealed partial class ProtectionMonitor(
     /// <summary>The requirements that the journal is known to have.</summary>
     readonly Dictionary<string, EquatableArray<string>> _stored = [];
 
+    readonly Lock _sharesGate = new();
     (SharePolicy? Policy, long? ReadAt) _shares;
 
     /// <inheritdoc cref="ProtectionLookup"/>
@@ -70,12 +71,32 @@ internal sealed partial class ProtectionMonitor(
         }
     }
 
+    /// <summary>Returns the protection that a check shows, without waiting for the next step.</summary>
+    public ProtectionState? Judge(ClusterSnapshot snapshot, RepairReadiness checkResult) =>
+        lookup.FindCluster(snapshot.Cluster) is { } cluster
+            ? ProtectionState.Of(
+                ReadFacts(cluster, snapshot, copies.FindDiskFault()) with
+                {
+                    Readiness = checkResult,
+                    MetBefore = Find(cluster.Name)?.MetBefore ?? [],
+                }
+            )
+            : null;
+
     void Step(ClusterOptions cluster, ClusterSnapshot snapshot, string? diskFault)
     {
         var name = cluster.Name;
         var before = Find(name) ?? Synchronize(cluster, new(MetBefore: []));
+        var after = _trackers[name] = Synchronize(cluster, before.Step(ReadFacts(cluster, snapshot, diskFault)));
+        if (before.State is { } former && after.State is { } state && state.Level != former.Level)
+            LogChanged(name, state.Title, state.Advice ?? "");
+    }
+
+    ProtectionFacts ReadFacts(ClusterOptions cluster, ClusterSnapshot snapshot, string? diskFault)
+    {
+        var name = cluster.Name;
         var context = ReadContext(cluster) with { IsFollower = false, IsInMaintenance = IsInMaintenance(name) };
-        var facts = new ProtectionFacts(
+        return new(
             snapshot.View,
             snapshot.Assessment.Headline,
             context,
@@ -89,9 +110,6 @@ internal sealed partial class ProtectionMonitor(
             OtherServices = sessions.ListOtherServices(name),
             CatchUp = catchUp.GetAccess(cluster),
         };
-        var after = _trackers[name] = Synchronize(cluster, before.Step(facts));
-        if (before.State is { } former && after.State is { } state && state.Level != former.Level)
-            LogChanged(name, state.Title, state.Advice ?? "");
     }
 
     /// <summary>A single server cannot fail over, and so needs no share.</summary>
@@ -99,9 +117,12 @@ internal sealed partial class ProtectionMonitor(
     {
         if (!check.SavesRows(snapshot.Cluster) || snapshot.View.Members.Count == 1)
             return null;
-        if (_shares.ReadAt is not { } readAt || time.GetElapsedTime(readAt) >= SharesInterval)
-            _shares = (copies.TryReadShares() ?? _shares.Policy, time.GetTimestamp());
-        return copies.FindShortage(snapshot.Cluster, _shares.Policy);
+        lock (_sharesGate)
+        {
+            if (_shares.ReadAt is not { } readAt || time.GetElapsedTime(readAt) >= SharesInterval)
+                _shares = (copies.TryReadShares() ?? _shares.Policy, time.GetTimestamp());
+            return copies.FindShortage(snapshot.Cluster, _shares.Policy);
+        }
     }
 
     /// <summary>Makes the tracker and the journal each have the requirements that the other has.</summary>

@@ -19,7 +19,7 @@ internal sealed class RepairReadinessCheck(
     PgpoolRouter router,
     RepairTimeouts timeouts,
     TimeProvider time,
-    FindSavingPolicy? saving = null
+    FindSavingPolicy saving
 )
 {
     const string Sql = """
@@ -57,7 +57,7 @@ internal sealed class RepairReadinessCheck(
     }
 
     /// <summary>Checks whether the service may export the rows of a cluster.</summary>
-    public bool SavesRows(string cluster) => saving?.Invoke(cluster).SavesRows is true;
+    public bool SavesRows(string cluster) => saving(cluster).SavesRows;
 
     /// <summary>
     /// Returns whether the members, or the logins or hooks of half of them, differ from a complete check. A login costs
@@ -161,7 +161,7 @@ internal sealed class RepairReadinessCheck(
                 .. await routing,
                 .. CheckManager(view, member, mode),
                 .. await settings,
-                .. CheckRescue(view, target, hooks, [.. ways, .. await rows, .. await settings]),
+                CheckRescue(view, target, hooks, [.. ways, .. await rows, .. await settings]),
                 .. host,
                 .. CheckSpace(view.Cluster),
                 .. CheckDeclaration(view, member),
@@ -184,19 +184,11 @@ internal sealed class RepairReadinessCheck(
         : lookup.OptionsOf(member.Cluster) is { CheckCommand.Count: 0, RejoinCommand.Count: 0 } ? new([], [])
         : new([], [Advice("host", "The configured commands are not tried without a login, or with 'repair: off'.")]);
 
-    /// <summary>Only a running service knows whether it saves rows.</summary>
-    RepairRequirement[] CheckRescue(
-        ClusterView view,
-        RepairTarget member,
-        MemberHooks? hooks,
-        RepairRequirement[] others
-    )
+    RepairRequirement CheckRescue(ClusterView view, RepairTarget member, MemberHooks? hooks, RepairRequirement[] others)
     {
-        if (saving is null)
-            return [];
         var managers = lookup.ManagersOf(view.Cluster).Listed | ManagerStatement.FindEvident(view);
         var isPod = lookup.FindPod(member) is not null;
-        return [new RescueOutlook(SavesRows(view.Cluster), managers, isPod, hooks?.Rewind).Judge(others)];
+        return new RescueOutlook(SavesRows(view.Cluster), managers, isPod, hooks?.Rewind).Judge(others);
     }
 
     async Task<RepairRequirement[]> CheckGapAsync(RepairTarget member, CancellationToken cancellation)

@@ -9,6 +9,7 @@ namespace Primacy.Web.Api;
 internal sealed class RepairControlRoutes(
     ClusterLookup clusters,
     RepairReadinessMonitor readiness,
+    ProtectionMonitor protection,
     RepairControls controls,
     Authorization authorization
 )
@@ -46,14 +47,12 @@ internal sealed class RepairControlRoutes(
                     routes.ApplyAsync(new(control, request.Cluster, body.Instance, body.Reason, request.Actor))
             );
 
-    async Task<RepairReadinessReport> CheckAsync(ApiRequest request) =>
-        RepairReadinessReport.From(
-            await readiness.CheckAsync(
-                clusters.Get(request.Cluster),
-                authorization.IsFromUser(request.Context),
-                request.Aborted
-            )
-        );
+    async Task<RepairReadinessReport> CheckAsync(ApiRequest request)
+    {
+        var snapshot = clusters.Get(request.Cluster);
+        var result = await readiness.CheckAsync(snapshot, authorization.IsFromUser(request.Context), request.Aborted);
+        return RepairReadinessReport.From(result, protection.Judge(snapshot, result));
+    }
 
     ReopenReport CheckReopen(ApiRequest request) =>
         new(controls.FindReopenWarning(clusters.Get(request.Cluster).Cluster, request.Query("instance")));
@@ -112,11 +111,17 @@ internal sealed record RepairReadinessReport(
     /// <summary>The reaction of automation to each kind of split.</summary>
     public IReadOnlyList<SplitOutlookReport> Automation { get; init; } = [];
 
-    public static RepairReadinessReport From(RepairReadiness readiness) =>
+    /// <summary>The protection that the status shows after this check.</summary>
+    public ProtectionReport? Protection { get; init; }
+
+    /// <summary>The requirements that concern the whole cluster, and that it does not meet.</summary>
+    public IReadOnlyList<ClusterGapReport> Gaps { get; init; } = [];
+
+    public static RepairReadinessReport From(RepairReadiness readiness, ProtectionState? protection) =>
         new(
             readiness.Cluster,
             readiness.At,
-            readiness.IsReady,
+            readiness.IsReady && protection?.ClusterGaps.Any(gap => gap.IsRequired) is not true,
             [
                 .. from member in readiness.Members
                 from one in member.Requirements
@@ -125,8 +130,18 @@ internal sealed record RepairReadinessReport(
         )
         {
             Automation = [.. readiness.Outlook.Select(one => new SplitOutlookReport(one.Kind, one.Acts, one.Detail))],
+            Protection = protection is null ? null : ProtectionReport.Of(protection),
+            Gaps =
+            [
+                .. from gap in protection?.ClusterGaps ?? []
+                select new ClusterGapReport(gap.Name, gap.ToRequirement().State, gap.Detail),
+            ],
         };
 }
+
+/// <summary>A requirement that a cluster does not meet, as the API returns it.</summary>
+/// <param name="State">missing or advice.</param>
+internal sealed record ClusterGapReport(string Name, string State, string Detail);
 
 /// <summary>The reaction of automation to one kind of split, as the API returns it.</summary>
 /// <param name="Kind">passed-over, returned, unused-primary or writes-on-both.</param>

@@ -17,10 +17,18 @@ public sealed class InitAdviceTests
     {
         List<HookFault> faults = hook is null ? [] : [new(hook, [new("db1")], obstacle, ClusterPlatform.Patroni, "c")];
 
-        var steps = InitCommand.ListNextSteps(faults, "start", isRepeated: false);
+        var steps = InitCommand.ListNextSteps(faults, hasOtherGaps: false, "start", isRepeated: false);
 
         Assert.Equal(expected, string.Join("; ", steps.Select(step => step.Command)));
         Assert.Equal(hook is null, steps[0].Title.StartsWith("Nothing is missing", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void NextSteps_BesideAnotherGap_CallTheClusterPartlyProtected()
+    {
+        var steps = InitCommand.ListNextSteps([], hasOtherGaps: true, "start", isRepeated: false);
+
+        Assert.Contains("only partly protected", Assert.Single(steps).Title, StringComparison.Ordinal);
     }
 
     [Theory]
