@@ -43,6 +43,8 @@ internal sealed class HookCoverage(
         return hosts.Count == 0 ? null : new(MemberHooks.RewindName, hosts, null, platform, cluster);
     }
 
+    public bool IsRemoved(string hook) => members.Any(one => one.Removed.Contains(hook));
+
     public static bool IsHook(string storedName) => storedName.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>Counts a catch-up hook that the service would not serve as broken.</summary>
@@ -61,8 +63,6 @@ internal sealed class HookCoverage(
         where Judge(member).StateOf(hook) is not HookState.Installed
         group member.Instance by (Hook: hook, Obstacle: FindObstacle(member, hook)) into same
         select new HookFault(same.Key.Hook, [.. same], same.Key.Obstacle, platform, cluster);
-
-    bool IsRemoved(string hook) => members.Any(one => one.Removed.Contains(hook));
 
     /// <summary>The marker of a pod stays on its volume after the removal.</summary>
     static bool IsBrokenByAccident(MemberHooks member, string hook) =>

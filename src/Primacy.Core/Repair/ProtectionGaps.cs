@@ -48,6 +48,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfRows(),
             .. OfAutomation(),
             .. OfHooks(),
+            .. OfHookBypass(),
             .. OfSenders(),
             .. OfGuard(),
             .. OfRunningGuards(),
@@ -223,6 +224,21 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         facts
             .Coverage.FindFaults()
             .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At) { Hook = one });
+
+    /// <summary>The hook of a pod runs at each start, and that of a host only in place of pg_rewind.</summary>
+    IEnumerable<ProtectionGap> OfHookBypass() =>
+        from report in View.Evidence.ManagerReports
+        where facts.SavesRows && !View.InPods && !facts.Coverage.IsRemoved(MemberHooks.RewindName)
+        let corrections = report.Rules?.RewindCorrections ?? []
+        where corrections.Count > 0
+        select new ProtectionGap(
+            "hook",
+            "Patroni's shared settings let it replace the data of an old primary before the rewind hook has saved "
+                + "its commits. Run: patronictl edit-config "
+                + string.Join(' ', corrections.Select(one => $"-s postgresql.{one}")),
+            HookDelay,
+            View.At
+        );
 
     /// <summary>As in pods, this raises no warning, because nothing has become worse.</summary>
     IEnumerable<ProtectionGap> OfHostHook() =>

@@ -160,7 +160,11 @@ internal sealed record FailoverRules(
     bool PromotesOnlySynchronous = false,
     ulong LagBytesMax = ulong.MaxValue,
     TimeSpan? LockAgeMax = null
-);
+)
+{
+    /// <summary>The changes of Patroni's shared settings without which it may discard WAL unsaved: "a=false".</summary>
+    public EquatableArray<string> RewindCorrections { get; init; }
+}
 
 /// <summary>Evaluates reports of HA managers.</summary>
 internal static class ManagerReports

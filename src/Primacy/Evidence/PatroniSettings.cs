@@ -28,9 +28,33 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
             (ulong)Math.Max(0, Number("maximum_lag_on_failover") ?? LagBytesDefault),
             // etcd renews all leases when it elects a leader of its own, which may be just before the lock expires.
             (2 * Ttl) + ExpiryDelayMax
-        );
+        )
+        {
+            RewindCorrections = [.. Section("postgresql").ListRewindCorrections()],
+        };
 
     public bool IsOn(string name) => Text(name)?.ToLowerInvariant() is "true" or "on" or "yes" or "1" or "quorum";
+
+    /// <summary>A member's own file may turn on use_pg_rewind, so its absence here proves nothing.</summary>
+    List<string> ListRewindCorrections()
+    {
+        List<string> corrections = [];
+        if (Text("use_pg_rewind") is [_, ..] && !IsOn("use_pg_rewind"))
+            corrections.Add("use_pg_rewind=true");
+        foreach (var cause in (string[])["rewind_failure", "diverged_timelines"])
+        {
+            if (IsOn($"remove_data_directory_on_{cause}"))
+                corrections.Add($"remove_data_directory_on_{cause}=false");
+        }
+        return corrections;
+    }
+
+    PatroniSettings Section(string name) =>
+        new(
+            values?.GetValueOrDefault(name) is { ValueKind: JsonValueKind.Object } section
+                ? section.Deserialize(PatroniJson.Default.Settings)
+                : null
+        );
 
     long? Number(string name) => long.TryParse(Text(name), CultureInfo.InvariantCulture, out var value) ? value : null;
 

@@ -418,6 +418,26 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Protected Absent", Poll(122));
     }
 
+    [Fact]
+    public void Patroni_WhoseSettingsBypassTheHook_LowersTheState_UnlessTheHookWasRemoved()
+    {
+        _hook = HookState.Installed;
+        Assert.Equal("Protected Absent", Check(0));
+        var patroni = new ManagerReport
+        {
+            Manager = "Patroni",
+            Source = "http://b:8008",
+            At = Noon,
+            Rules = new(null) { RewindCorrections = ["use_pg_rewind=true"] },
+        };
+        _cluster = _cluster with { Claims = [patroni] };
+
+        Assert.Equal(("Partly Undetermined", "Partly Present"), (Check(1), Check(901)));
+        Assert.EndsWith("-s postgresql.use_pg_rewind=true", _tracker.State!.Advice, StringComparison.Ordinal);
+        (_hook, _removed) = (HookState.Missing, ["rewind"]);
+        Assert.Equal("Protected Absent", Check(902));
+    }
+
     /// <summary>Completes a check in which these requirements fail on every member that responds.</summary>
     string Check(int second, params string[] failing)
     {
