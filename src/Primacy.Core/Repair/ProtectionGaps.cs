@@ -37,6 +37,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     public IEnumerable<ProtectionGap> Find() =>
         [
             .. OfRouting(),
+            .. OfLeaks(),
             .. OfSites(),
             .. OfOtherServices(),
             .. OfStorage(),
@@ -57,6 +58,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfFetch(),
             .. OfMissingCheck(),
             .. OfHostHook(),
+            .. OfOpenDatabases(),
         ];
 
     /// <summary>Describes a member whose promotion Patroni could not confirm; null if it could.</summary>
@@ -78,6 +80,20 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         facts.Headline.Split is { AreClientsCutOff: true, OnlyWriter: not null }
             ? [new("routing", $"A fence cuts the clients off. {FenceDescription.Reroute(facts.Headline)}.")]
             : [];
+
+    /// <summary>The alert of the split reports this, too.</summary>
+    IEnumerable<ProtectionGap> OfLeaks() =>
+        from side in facts.Headline.Split?.Sides ?? []
+        where side.IsLeaking
+        select new ProtectionGap("leak", $"Clients still commit on {side.Instance} in spite of its fence.");
+
+    /// <summary>This raises no warning, because the fence holds against clients that do not override it.</summary>
+    IEnumerable<ProtectionGap> OfOpenDatabases() =>
+        from member in facts.Readiness?.Members ?? []
+        from requirement in member.Requirements
+        where requirement.AdmitsWrites
+        group member.Instance by requirement into same
+        select new ProtectionGap(same.Key.Name, $"{string.Join(", ", same)}: {same.Key.Detail}");
 
     /// <summary>A conflict of sites has an alert of its own.</summary>
     IEnumerable<ProtectionGap> OfSites() =>

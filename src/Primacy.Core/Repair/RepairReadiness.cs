@@ -98,6 +98,9 @@ internal sealed record RepairRequirement(string Name, bool IsMet, string Detail)
     /// <summary>True if it is configured, was tried, and does not work.</summary>
     public bool HasFailed { get; init; }
 
+    /// <summary>True if clients can pass a fence while it is not met, although the fence can be set.</summary>
+    public bool AdmitsWrites { get; init; }
+
     /// <summary>True if its check was too slow to show whether it is met.</summary>
     public bool IsUnknown { get; init; }
 

@@ -298,6 +298,8 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Paragraph(DescribeGap(cluster.RepairOptions));
         var script = new SetupScript(survey.Primary, call.GetValue(SetPasswords));
         var (saving, primary) = (options.Splits.PolicyOf(cluster), survey.NameOf(survey.Primary));
+        if (await script.AddDatabaseAsync(cluster, Applies, call.Cancellation) is { } creation)
+            _changes.Add(creation);
         await script.PrepareAsync(cluster, saving, call.Cancellation);
         if (Applies || IsDryRun || call.IsJson)
         {

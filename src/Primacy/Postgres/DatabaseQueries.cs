@@ -60,7 +60,7 @@ internal static class DatabaseQueries
     /// The tables of applications in the current database. Spilo creates an empty postgres_log in every cluster.
     /// </summary>
     public const string Tables = """
-        SELECT c.relowner, c.relnamespace FROM pg_class AS c
+        SELECT c.oid, c.relowner, c.relnamespace FROM pg_class AS c
         WHERE c.oid >= 16384 AND c.relkind IN ('r', 'p', 'm') AND c.relpersistence = 'p'
               AND (c.relname <> 'postgres_log' OR c.reltuples > 0)
               AND c.relnamespace NOT IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr')
@@ -69,6 +69,16 @@ internal static class DatabaseQueries
         """;
 
     public const string HasTables = $"EXISTS ({Tables})";
+
+    /// <summary>
+    /// True if the current database has tables that are written to, and whose owner no fence can lock out of it.
+    /// </summary>
+    public const string HasPrivilegedApplication = $"""
+        EXISTS (SELECT FROM ({Tables}) AS tables
+                 WHERE pg_stat_get_tuples_inserted(oid) + pg_stat_get_tuples_updated(oid) > 0
+                   AND (pg_has_role(relowner, 'pg_read_all_stats', 'USAGE')
+                        OR pg_has_role(relowner, 'pg_signal_backend', 'USAGE')))
+        """;
 
     /// <summary>Marks are settings of the role for repairs, which no ordinary role can add or remove.</summary>
     const string IsOfFencingRole = "setrole <> 0 AND pg_has_role(setrole, 'pg_signal_backend', 'USAGE')";

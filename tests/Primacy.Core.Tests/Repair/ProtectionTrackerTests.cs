@@ -438,6 +438,24 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Protected Absent", Check(902));
     }
 
+    [Theory]
+    [InlineData(false, "Protected Absent")]
+    [InlineData(true, "Partly Absent")]
+    public void Database_ThatStaysOpen_LowersTheState_IfItsApplicationCanPassTheFence(
+        bool admitsWrites,
+        string expected
+    )
+    {
+        Check(0);
+        var closing = new RepairRequirement("closing", false, "") { IsOptional = true, AdmitsWrites = admitsWrites };
+        _readiness = _readiness! with
+        {
+            Members = [.. _readiness.Members.Select(one => one with { Requirements = [closing] })],
+        };
+
+        Assert.Equal(expected, Poll(1));
+    }
+
     /// <summary>Completes a check in which these requirements fail on every member that responds.</summary>
     string Check(int second, params string[] failing)
     {

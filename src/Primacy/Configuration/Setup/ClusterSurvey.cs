@@ -184,6 +184,7 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
                {SessionQueries.HasPgAutoFailover} AS has_monitor,
                current_setting('shared_preload_libraries') AS libraries,
                EXISTS (SELECT FROM pg_stat_activity WHERE {SessionQueries.IsPatroni}) AS has_patroni,
+               current_database() = 'postgres' AND {DatabaseQueries.HasPrivilegedApplication} AS has_application,
                coalesce((SELECT min(datname::text) FROM pg_stat_activity WHERE {SessionQueries.IsRepmgr}),
                         (SELECT datname::text FROM pg_database WHERE {DatabaseQueries.IsOfRepmgr} LIMIT 1)) AS repmgr
           FROM pg_control_system() LEFT JOIN pg_stat_wal_receiver ON true

@@ -28,6 +28,9 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
     /// </summary>
     public const string SafeSession = "SET ROLE NONE; SET search_path = pg_catalog, pg_temp;";
 
+    /// <summary>A session in template1 would keep it from being copied.</summary>
+    const string CreateDatabase = $"CREATE DATABASE {SetupTemplate.OwnDatabase} TEMPLATE template0;";
+
     /// <summary>The limit of a statement, which may have to visit tens of thousands of sequences.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
@@ -42,11 +45,16 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
     /// <summary>The databases in which the last trial has changed something.</summary>
     readonly HashSet<string> _outdated = [];
 
+    /// <summary>True if the database of Primacy's sessions does not exist yet.</summary>
+    bool _lacksDatabase;
+
     /// <summary>Sentences about privileges that the roles have, and that the mode does not need.</summary>
     public List<string> Unneeded { get; } = [];
 
     /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
-    public IEnumerable<string> Lines =>
+    public IEnumerable<string> Lines => _lacksDatabase ? LinesOfDatabases.Prepend(CreateDatabase) : LinesOfDatabases;
+
+    IEnumerable<string> LinesOfDatabases =>
         from one in _statements.Concat(_ofSequences).GroupBy(one => one.Database, one => one.Sql)
         let connect = $@"\connect -reuse-previous=on {QuoteIdentifier($"dbname={Conninfo.Quote(one.Key)}")}"
         from line in one.Prepend(SafeSession).Prepend(connect)
@@ -67,6 +75,24 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         if (cluster.Repair is not RepairMode.Observe)
             yield return $"The role {cluster.RepairLogin?.ApplyTo(own).User ?? own.User} may stop the writes on a server, "
                 + "end its sessions, and move the sequences that the configuration selects.";
+    }
+
+    /// <summary>
+    /// Returns the change if the cluster is to use Primacy's own database, and that is missing; otherwise null. It
+    /// precedes the other statements, because it cannot be tried in a transaction.
+    /// </summary>
+    public async Task<string?> AddDatabaseAsync(ClusterOptions cluster, bool applies, CancellationToken cancellation)
+    {
+        const string Name = SetupTemplate.OwnDatabase;
+        if (cluster.Instances[0].Connection.Database is not Name)
+            return null;
+        await using var session = await OpenAsync(primary.Login.Database, cancellation);
+        if ((await session.QueryAsync($"SELECT FROM pg_database WHERE datname = '{Name}'")).Rows is not [])
+            return null;
+        if (applies)
+            await session.QueryAsync(CreateDatabase);
+        _lacksDatabase = !applies;
+        return $"Create the database {Name}.";
     }
 
     public async Task PrepareAsync(ClusterOptions cluster, SavingPolicy saving, CancellationToken cancellation)
@@ -175,7 +201,8 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         );
         foreach (var (index, group) in all.GroupBy(one => one.Database, one => one.Sql).Index())
         {
-            await using var session = await OpenAsync(group.Key, cancellation);
+            var isMissing = _lacksDatabase && group.Key is SetupTemplate.OwnDatabase;
+            await using var session = await OpenAsync(isMissing ? primary.Login.Database : group.Key, cancellation);
             await session.QueryAsync("BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = '5s'");
             // The statements of the first database create the roles, and have been rolled back.
             foreach (var (role, _) in _roles.Where(one => index > 0 && !one.Value))

@@ -12,6 +12,9 @@ internal static class SetupTemplate
 {
     public const string RepairRole = "primacy_repair";
 
+    /// <summary>The database that init creates for Primacy's own sessions, if the configuration names it.</summary>
+    public const string OwnDatabase = "primacy";
+
     public static string RepairPasswordOf(string cluster) => $"{cluster}-repair.password";
 
     public static string ForFile(ClusterSurvey survey, SetupChoices choices)
@@ -48,13 +51,17 @@ internal static class SetupTemplate
         var urls = survey.Members.Select(one => Quote($"{new UriBuilder("http", one.Host, 8008)}")).Distinct();
         var managers =
             primary["has_patroni"] is "t" ? $"managers: {{ patroni: [{string.Join(", ", urls)}] }}"
-            : primary["repmgr"] is { } database ? $"managers: {{ repmgr: {{ database: {Quote(database)} }} }}"
+            : primary["repmgr"] is { } repmgr ? $"managers: {{ repmgr: {{ database: {Quote(repmgr)} }} }}"
             : primary["has_monitor"] is "t" ? "# managers: { pgAutoFailover: host=MONITOR }"
             : "managers: none";
+        var database =
+            mode is not "observe" && NeedsOwnDatabase(primary)
+                ? $"\n  database: {OwnDatabase}   # so that a fence can close postgres, which the application uses"
+                : "";
         var (gap, writesAt) = (sequences is "gap" ? "auto" : "0", Quote(address ?? "HOST:PORT"));
         return $$"""
             - name: {{name}}
-              user: primacy
+              user: primacy{{database}}
               passwordFile: {{name}}.password{{string.Concat(tls)}}{{Protections(primary.Login)}}
               instances:{{string.Concat(members)}}
               {{(address is null ? "# " : "")}}writeAddresses: [{{writesAt}}]   # where the application writes
@@ -70,6 +77,11 @@ internal static class SetupTemplate
 
     public static string EntryOf(ClusterSurvey survey, SurveyedServer member) =>
         $"{{ name: {Quote(survey.NameOf(member))}, host: {Quote(member.Host)}, port: {member.Login.Port} }}";
+
+    /// <summary>A fence leaves the database of Primacy's sessions open, and that of an HA manager.</summary>
+    static bool NeedsOwnDatabase(SurveyedServer primary) =>
+        (primary["has_application"], primary["has_patroni"], primary["has_monitor"], primary["repmgr"])
+            is ("t", "f", "f", not "postgres");
 
     /// <summary>Returns the line with the checks of a login that have no keys of their own, if any.</summary>
     static string Protections(ConnectionSettings login)

@@ -188,9 +188,22 @@ internal sealed record DatabaseAccess
 
     /// <summary>Returns a database that has to stay open although an application has tables in it.</summary>
     /// <param name="countsAll">False to leave out the tables that any login could create to prevent a fence.</param>
-    public async Task<DatabaseInfo?> FindUsedSparedAsync(
+    public Task<DatabaseInfo?> FindUsedSparedAsync(
         PostgresConnection session,
         bool countsAll,
+        CancellationToken cancellation
+    ) => FindSparedAsync(session, UseSql, use => countsAll || IsTrue(use), cancellation);
+
+    /// <summary>Returns a database that has to stay open, and whose application cannot be locked out.</summary>
+    public Task<DatabaseInfo?> FindPassableAsync(PostgresConnection session, CancellationToken cancellation) =>
+        MayLockOut
+            ? FindSparedAsync(session, $"SELECT {DatabaseQueries.HasPrivilegedApplication}::text", IsTrue, cancellation)
+            : FindUsedSparedAsync(session, countsAll: true, cancellation);
+
+    async Task<DatabaseInfo?> FindSparedAsync(
+        PostgresConnection session,
+        string sql,
+        Func<string, bool> isMatch,
         CancellationToken cancellation
     )
     {
@@ -209,7 +222,7 @@ internal sealed record DatabaseAccess
                             LoginTimeout,
                             cancellation
                         );
-                if (await (other ?? session).QueryRowAsync(UseSql) is [{ } use] && (countsAll || IsTrue(use)))
+                if (await (other ?? session).QueryRowAsync(sql) is [{ } value] && isMatch(value))
                     return database;
             }
             catch (ServerErrorException)

@@ -6,7 +6,13 @@ namespace Primacy.Repair.Fencing;
 internal static class FenceGaps
 {
     /// <param name="used">A database with tables that has to stay open; null if there is none.</param>
-    public static IEnumerable<RepairRequirement> Find(DatabaseAccess access, DatabaseInfo? used, bool inPods)
+    /// <param name="isPassable">True if the application in that database cannot be locked out.</param>
+    public static IEnumerable<RepairRequirement> Find(
+        DatabaseAccess access,
+        DatabaseInfo? used,
+        bool isPassable,
+        bool inPods
+    )
     {
         var hasSuperusers =
             access is { HasFunctions: false, IsSuperuser: false }
@@ -18,7 +24,10 @@ internal static class FenceGaps
                     + "end their sessions, so subscriptions could still write there, and so could BEGIN READ WRITE with synchronous_commit = off. "
                     + $"To prevent that, {PlatformAdvice.Grant(inPods)}, or run this as a superuser on the primary, "
                     + $"in the database {access.Login.Database}: {string.Join(' ', access.ClosingGrants)}"
-            );
+            ) with
+            {
+                AdmitsWrites = true,
+            };
         else if (access is { MaySet: true, Bypass: { } bypass })
             yield return new("closing", true, $"A fence closes the databases at once, because {bypass}.");
         if (used is not null)
@@ -28,7 +37,15 @@ internal static class FenceGaps
                     + (access.MayLockOut ? "Superusers and other privileged roles" : "Its clients")
                     + " could still write there, by overriding the read-only setting. Unless a manager needs it, run CREATE DATABASE primacy; "
                     + $"set 'database: primacy', and {PlatformAdvice.Grant(inPods)}."
-            );
+                    + (
+                        isPassable && access.MayLockOut
+                            ? " Or give the application and its tables an ordinary role."
+                            : ""
+                    )
+            ) with
+            {
+                AdmitsWrites = isPassable,
+            };
         if (!access.CanEnterFullServer)
             yield return Advice(
                 "full",

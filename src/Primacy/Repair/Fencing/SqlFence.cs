@@ -180,7 +180,16 @@ internal sealed class SqlFence(
                 )
                     return [];
                 var used = await access.FindUsedSparedAsync(session, countsAll: true, within);
-                return [.. FenceGaps.Find(access, used, inPods: lookup.FindPod(member) is not null)];
+                var passable = used is null ? null : await access.FindPassableAsync(session, within);
+                return
+                [
+                    .. FenceGaps.Find(
+                        access,
+                        passable ?? used,
+                        passable is not null,
+                        inPods: lookup.FindPod(member) is not null
+                    ),
+                ];
             },
             // The requirement of a fence reports these errors.
             _ => [],

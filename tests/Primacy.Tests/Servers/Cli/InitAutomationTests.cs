@@ -226,6 +226,27 @@ public sealed class InitAutomationTests : IAsyncLifetime
         Assert.True(exit == 0 && !(bool)again["changed"]! && (bool)again["ready"]!, $"{again}");
     }
 
+    [Fact]
+    public async Task Init_BesideASuperusersApplicationInPostgres_LetsAFenceCloseThatDatabase()
+    {
+        await RunAsync("INSERT INTO sold DEFAULT VALUES");
+        const string IsCounted = "SELECT pg_stat_get_tuples_inserted('sold'::regclass) > 0";
+        await LabPolling.UntilAsync(() => _lab.QueryScalarAsync<bool>(1, IsCounted, Cancellation));
+
+        await AssertAppliesAsync(["Create the database primacy"], "--repair", "protect");
+
+        var own = await RunInitAsync(Both, "--apply");
+        Assert.Contains("Nothing is missing", own.Out, StringComparison.Ordinal);
+        var lines = await File.ReadAllLinesAsync(Configuration, Cancellation);
+        await File.WriteAllLinesAsync(
+            Configuration,
+            lines.Where(line => !line.Contains("database: primacy", StringComparison.Ordinal)),
+            Cancellation
+        );
+        var shared = await RunInitAsync(Both, "--apply");
+        Assert.Matches("(?s)advice +closing .*only partly protected", shared.Out);
+    }
+
     async Task AssertChangesAsync(string[] changes, params string[] options)
     {
         var (exit, report) = await InitAsync(options);
