@@ -9,6 +9,9 @@ namespace Primacy.Analysis;
 /// </summary>
 internal static class PlatformAdvice
 {
+    /// <summary>The copies of a rewind hook that cannot use its own directory.</summary>
+    public const string FallbackCopies = "/var/tmp/rescue-*";
+
     /// <summary>After a rewind that has failed halfway, as on a full disk, only a clone lets a member rejoin.</summary>
     const string CloneAfterRewind =
         "Clone it only if it cannot start after its rewind, and 'primacy hooks check' there lists that rewind's copy.";
@@ -49,7 +52,7 @@ internal static class PlatformAdvice
     public static string FindWal(ClusterPlatform platform, string writer) =>
         platform.IsPods()
             ? $"Look for archived WAL of {writer}"
-            : $"Look for archived WAL, and for DIR.rescue beside the data directory DIR on {writer}";
+            : $"Look for archived WAL, and for DIR.rescue beside the data directory DIR and {FallbackCopies} on {writer}";
 
     /// <summary>Warns against the command that replaces the data of a member without running its hook.</summary>
     public static string KeepData(ClusterPlatform platform, InstanceId member) =>

@@ -38,6 +38,7 @@ internal static class LossDescription
                 LossStep.Wait,
             // A standby overwrites its WAL when it connects to a reverted primary, so a rescue would find nothing.
             (LossSource.StoppedMember, { Branch.Revert: null }) or (_, { Copies.Failure: not null }) => LossStep.Rescue,
+            (_, { Copies.MayHaveHiddenCopy: true }) => LossStep.Rescue,
             (_, { Copies.SilentReplica: not null, IsMerged: false }) => LossStep.Wait,
             _ => LossStep.Dismiss,
         };
@@ -208,6 +209,9 @@ internal static class LossDescription
         if (isReverted && loss.UnmergedHolders.Count > 0 && !loss.IsMerged)
             yield return $"Do not clone or rewind {HumanReadable.List(copies.Holders)} until the rows are back: "
                 + "the missing commits are still there.";
+        if (copies.MayHaveHiddenCopy)
+            yield return $"The hook on {loss.Instance} may not write to its directory, and then saves the WAL in "
+                + $"{PlatformAdvice.FallbackCopies} on that host.";
         if (copies.IsFetchRefused)
             yield return DescribeRefusedFetch(loss.Platform.IsPods());
         if (loss is { State: LossState.UnknownEnd, IsCutOff: true })

@@ -23,6 +23,12 @@ internal sealed record LossCopies
     /// <summary>True if a member may have kept its WAL, but Primacy's role may not read that.</summary>
     public bool IsFetchRefused { get; init; }
 
+    /// <summary>
+    /// True if the former primary's hook may have saved more than was fetched, in a place that Primacy cannot see. It
+    /// is not stored.
+    /// </summary>
+    public bool MayHaveHiddenCopy { get; init; }
+
     /// <summary>True if the former primary was removed from the cluster.</summary>
     public bool IsWriterGone { get; init; }
 

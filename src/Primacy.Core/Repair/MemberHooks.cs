@@ -15,6 +15,9 @@ internal sealed record MemberHooks(InstanceId Instance, HookState Rewind, HookSt
     /// <summary>The names of the hooks that the operator has removed from it.</summary>
     public EquatableArray<string> Removed { get; init; }
 
+    /// <summary>True if it has the rewind hook, and that may not write to its own directory.</summary>
+    public bool IsUnwritable { get; init; }
+
     /// <summary>True if it was given a running guard. Only a probe shows whether that works.</summary>
     public bool HasWatch { get; init; }
 

@@ -49,6 +49,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfRows(),
             .. OfAutomation(),
             .. OfHooks(),
+            .. OfRescueDirectories(),
             .. OfHookBypass(),
             .. OfSenders(),
             .. OfGuard(),
@@ -240,6 +241,18 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         facts
             .Coverage.FindFaults()
             .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At) { Hook = one });
+
+    IEnumerable<ProtectionGap> OfRescueDirectories()
+    {
+        if (facts.Hooks.Where(one => one.IsUnwritable).Select(one => one.Instance).ToArray() is [_, ..] members)
+            yield return new(
+                "hook",
+                $"The rewind hook on {HumanReadable.List(members)} may not write to DIR.rescue beside the data "
+                    + "directory DIR, so it may not keep lost commits. Let the server's user write there.",
+                HookDelay,
+                facts.Readiness!.At
+            );
+    }
 
     /// <summary>The hook of a pod runs at each start, and that of a host only in place of pg_rewind.</summary>
     IEnumerable<ProtectionGap> OfHookBypass() =>

@@ -79,6 +79,10 @@ internal static class FetchJobs
                 Copies = loss.Copies with
                 {
                     AwaitsHook = isWanted && AwaitsHook(state, facts, loss),
+                    MayHaveHiddenCopy =
+                        isWanted
+                        && !facts.View.InPods
+                        && facts.Hooks.Any(one => one.Instance == loss.Instance && one.IsUnwritable),
                     FetchObstacle =
                         unsaved.FirstOrDefault()
                         ?? (isSearching ? "Primacy is still searching the members for its WAL." : null),

@@ -277,6 +277,7 @@ internal static partial class StoredMapper
     [MapPropertyFromSource(nameof(LossCopies.Exports), Use = nameof(ExportsOf))]
     [MapperIgnoreTarget(nameof(LossCopies.ReadingSince))]
     [MapperIgnoreTarget(nameof(LossCopies.CountableSince))]
+    [MapperIgnoreTarget(nameof(LossCopies.MayHaveHiddenCopy))]
     private static partial LossCopies ToCopies(StoredLoss stored);
 
     private static partial LossExport ToExport(StoredLossExport stored);

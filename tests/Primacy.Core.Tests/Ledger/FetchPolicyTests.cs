@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -10,6 +11,25 @@ public sealed class FetchPolicyTests
 {
     readonly Loss _loss = new(new("db1"), new("db2"), new TimelineId(2), new Lsn(0x500));
     readonly FoundWal _kept = new(new("db1"), IsLeftover: false, new(0x900), BranchEnding.EndOfWal);
+
+    [Fact]
+    public void Loss_WhoseHookMayHaveAHiddenCopy_AdvisesASearchInsteadOfADismissal()
+    {
+        var gone = _loss with { Copies = new() };
+        Assert.Equal(LossStep.Dismiss, LossDescription.StepOf(gone));
+
+        var status = LossDescription.StatusOf(
+            "orders",
+            "key",
+            gone with
+            {
+                Copies = new() { MayHaveHiddenCopy = true },
+            }
+        );
+
+        Assert.Equal("primacy recover orders --from DIR", status.Command);
+        Assert.Contains("/var/tmp/rescue-*", status.Detail, StringComparison.Ordinal);
+    }
 
     [Fact]
     public void Loss_WhoseHookIsAwaited_AdvisesNoDismissal()

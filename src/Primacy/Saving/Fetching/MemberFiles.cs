@@ -17,6 +17,8 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
 
     const string NotADirectory = "42809";
 
+    const string ProgramFailed = "38000";
+
     const string AccessSql = $"""
         SELECT current_setting('is_superuser'), {WalFunctions.AreUsable},
                pg_size_bytes(current_setting('wal_segment_size'))
@@ -40,7 +42,7 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
         );
 
     /// <summary>Checks whether a directory of <see cref="ListKeptAsync"/> is that of the hook.</summary>
-    public static bool IsOfHook(string place) => place.StartsWith(".rescue/", StringComparison.Ordinal);
+    public static bool IsOfHook(string place) => place.Contains(".rescue/", StringComparison.Ordinal);
 
     /// <summary>Returns the directories of WAL that a hook, a rescue or a rejoin may have kept.</summary>
     public async Task<List<string>> ListKeptAsync() =>
@@ -48,6 +50,7 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
             .. (await ListAsync(".rescue"))
                 .Keys.Where(name => !name.StartsWith(HookNotes.Prefix, StringComparison.Ordinal))
                 .Select(name => $".rescue/{name}/pg_wal"),
+            .. (await ListAsync(WalFunctions.Fallback)).Keys.Select(name => $"{WalFunctions.Fallback}/{name}/pg_wal"),
             .. (await ListAsync("/..")).Keys.Select(suffix => $"{suffix}/pg_wal"),
             .. (await ListAsync("/base")).Keys.Select(suffix => $"/base/pgsql_tmp{suffix}/old/pg_wal"),
         ];
@@ -74,8 +77,10 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
     public async Task<MemberHooks> ReadHooksAsync(InstanceId instance)
     {
         var notes = (await ListAsync(".rescue")).Keys.Order(StringComparer.Ordinal).ToArray();
-        return new(instance, await ReadHookAsync(MemberHooks.RewindName), await ReadHookAsync(MemberHooks.CatchUpName))
+        var rewind = await ReadHookAsync(MemberHooks.RewindName);
+        return new(instance, rewind, await ReadHookAsync(MemberHooks.CatchUpName))
         {
+            IsUnwritable = rewind is HookState.Installed && await IsUnwritableAsync(),
             Removed = [.. HookNotes.Read(notes, HookNotes.Removed)],
             HasWatch = await ReadHookAsync(MemberHooks.WatchName) is not HookState.Missing,
             TokenDigest = HookNotes.Read(notes, HookNotes.Token).FirstOrDefault(),
@@ -112,6 +117,21 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
             "broken" => HookState.Broken,
             _ => HookState.Missing,
         };
+
+    async Task<bool> IsUnwritableAsync()
+    {
+        try
+        {
+            if (isSuperuser || await session.QueryRowAsync($"SELECT {WalFunctions.HasWriteCheck}") is ["t"])
+                await session.QueryAsync(isSuperuser ? WalFunctions.WriteCheck : WalFunctions.WriteCheckCall);
+            return false;
+        }
+        // Another error, such as a site's ban on programs, says nothing about the directory.
+        catch (ServerErrorException fault)
+        {
+            return fault.SqlState is ProgramFailed;
+        }
+    }
 
     /// <summary>A path that the server cannot open counts as missing, so that it hides no other one.</summary>
     async Task<string?> CallAsync(WalFunction function, params string[] values)

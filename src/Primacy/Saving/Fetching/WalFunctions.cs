@@ -28,11 +28,32 @@ internal static class WalFunctions
     /// <summary>The name of a database's directory in an export. It never begins with a dot.</summary>
     public const string DatabaseName = "[A-Za-z0-9_%-][A-Za-z0-9_%.-]*";
 
+    /// <summary>The hook links its copy here if it cannot write to the directory beside the data directory.</summary>
+    public const string Fallback = "/base/pgsql_tmp.rescue";
+
+    /// <summary>
+    /// Fails if the server's user may not write to the hook's directory. SQL shows no permissions of files, and a
+    /// server runs programs in its data directory.
+    /// </summary>
+    public const string WriteCheck = """
+        COPY (SELECT WHERE false) TO PROGRAM 'test -w "$(pwd -P).rescue" || test ! -d "$(pwd -P).rescue"'
+        """;
+
+    public const string WriteCheckCall = $"SELECT {Schema}.check_writable()";
+
+    /// <summary>True if the role may make that call. The functions of earlier releases lack it.</summary>
+    public const string HasWriteCheck = $"""
+        EXISTS (SELECT FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
+                 WHERE nspname = '{Schema}' AND proname = 'check_writable' AND pronargs = 0
+                   AND has_function_privilege(p.oid, 'EXECUTE') AND proowner IN (SELECT oid FROM pg_roles WHERE rolsuper))
+        """;
+
     const string Data = "current_setting('data_directory')";
     const string Rescue = "rescue-[A-Za-z0-9-]+";
     const string Rejoin = "[.]rejoin-[0-9-]+";
-    const string WalDirectory = $"([.]rescue/{Rescue}|{Rejoin}|/base/pgsql_tmp{Rejoin}/old)?/pg_wal";
-    const string Export = $"[.]rescue/{Rescue}/rows";
+    const string OfHook = "([.]rescue|/base/pgsql_tmp[.]rescue)";
+    const string WalDirectory = $"({OfHook}/{Rescue}|{Rejoin}|/base/pgsql_tmp{Rejoin}/old)?/pg_wal";
+    const string Export = $"{OfHook}/{Rescue}/rows";
     const string ExportFile = $"saved[.]json|not-(covered|applied)[.]txt|{DatabaseName}/merge[.]loser[.](data|sql)";
     const string Label = "backup_label[.]old";
     const string WalFile = "[0-9A-F]{24}|[0-9A-F]{24}[.]partial|[0-9A-F]{8}[.]history";
@@ -45,7 +66,7 @@ internal static class WalFunctions
             $"""
             SELECT string_agg(shown || ' ' || extract(epoch FROM pg_postmaster_start_time()
                        - (pg_stat_file({Data} || path || '/' || name, true)).modification)::int8, chr(10))
-              FROM pg_ls_dir({Only($"[.]rescue|/base|/[.]|/[.][.]|{WalDirectory}|{Export}")}, true, false) AS name,
+              FROM pg_ls_dir({Only($"{OfHook}|/base|/[.]|/[.][.]|{WalDirectory}|{Export}")}, true, false) AS name,
                    substring(name FROM CASE WHEN path ~ '/rows$' THEN '^({DatabaseName})$'
                                             WHEN path = '/.' THEN '^({Label})$'
                                             ELSE '(^(?:{WalFile}|{Rescue})|{Rejoin})$' END) AS shown
@@ -93,7 +114,7 @@ internal static class WalFunctions
     {
         WalFunction stopping = new(ShutdownFlag.FunctionName, [], ShutdownFlag.Query);
         WalFunction[] all = [List, Read, Hook, stopping];
-        var signatures = string.Join(", ", all.Select(one => one.Signature));
+        var signatures = string.Join(", ", all.Select(one => one.Signature).Append($"{Schema}.check_writable()"));
         yield return $"CREATE SCHEMA IF NOT EXISTS {Schema};";
         foreach (var one in all)
         {
@@ -104,6 +125,8 @@ internal static class WalFunctions
             yield return $"CREATE OR REPLACE FUNCTION {one.Signature} RETURNS text LANGUAGE {language} SECURITY DEFINER "
                 + $"SET search_path = pg_catalog, pg_temp AS $${body}$$;";
         }
+        yield return $"CREATE OR REPLACE FUNCTION {Schema}.check_writable() RETURNS void LANGUAGE plpgsql SECURITY DEFINER "
+            + $"SET search_path = pg_catalog, pg_temp AS $$BEGIN IF {MayReplicate} THEN {WriteCheck}; END IF; END$$;";
         yield return $"REVOKE ALL ON FUNCTION {signatures} FROM PUBLIC;";
         yield return $"GRANT USAGE ON SCHEMA {Schema} TO {role};";
         yield return $"GRANT EXECUTE ON FUNCTION {signatures} TO {role};";

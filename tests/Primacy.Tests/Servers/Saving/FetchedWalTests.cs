@@ -355,6 +355,28 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Hook_ThatMayNotWriteToItsDirectory_IsReported_AndItsFallbackCopyIsMerged()
+    {
+        await InitAsync();
+        await CrashAsync(Update, Insert);
+        File.Copy($"{Repository.Root}/deploy/rescue/pg_rewind", $"{_lab.Directory}/wrapper");
+        await _server.ShellAsync(
+            $"""
+            mkdir -p fallback {Data}.rescue/hooks/bin && cd {Data}.rescue && touch hooks/rewind
+            ln -s {TestedProgram.Path} hooks/bin/primacy && chmod 500 .
+            """
+        );
+
+        await RewindAsync("TMPDIR=$PWD/fallback sh wrapper");
+
+        await AssertRecoversAsync();
+        Assert.Contains("the hook on node-1 had saved", (await Service.RunAsync(["incidents", "show", "orders"])).Out);
+        Service.Configure("mode: protect", "managers: none");
+        await Service.PlanShowsAsync("The rewind hook on node-1 may not write", "--readiness");
+        await _server.ShellAsync($"chmod 700 {Data}.rescue");
+    }
+
+    [Fact]
     public async Task Hook_WhoseWalDidNotFit_ItsRowsAreFetched()
     {
         await InitAsync();
