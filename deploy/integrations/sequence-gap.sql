@@ -27,10 +27,17 @@ BEGIN
             SELECT attrelid, attnum, m[1] IS DISTINCT FROM quote_ident(attname) AS is_complex,
                    CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END AS high,
                    CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END AS low
-              FROM filled JOIN pg_attribute USING (attrelid, attnum)
+              FROM (SELECT *, array_agg(attnum::int2) OVER (PARTITION BY seq, attrelid) AS alike FROM filled) AS f
+              JOIN pg_attribute USING (attrelid, attnum)
               JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
-                   unnest(string_to_array(translate(pg_get_expr(conbin, conrelid), '()''', ''), ' AND ')) AS term,
+                   pg_get_expr(conbin, conrelid) AS definition,
+                   unnest(string_to_array(translate(definition, '()''', ''), ' AND ')) AS term,
                    regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
+             -- A gap breaks no test for NULL, no inequality, and no order between the numbers of one sequence.
+             WHERE definition ~ '[a-z0-9_"][(]' OR EXISTS (
+                 SELECT FROM unnest(string_to_array(term, ' OR ')) AS part
+                  WHERE part !~ '^([a-z_][a-z0-9_]*|"[^"]*") (IS (NOT )?NULL|(<>|IS DISTINCT FROM) ([a-z_][a-z0-9_]*|"[^"]*"))$'
+                    AND NOT (part ~ '^([a-z_][a-z0-9_]*|"[^"]*") [<=>]+ ([a-z_][a-z0-9_]*|"[^"]*")$' AND conkey <@ alike))
         ), limits AS (
             SELECT seq, min(CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS largest, min(high) AS high, max(low) AS low,
                    bool_or(atttypid <> ALL ('{int2,int4,int8}'::regtype[]) OR is_complex

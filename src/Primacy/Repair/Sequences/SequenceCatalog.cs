@@ -6,10 +6,19 @@ namespace Primacy.Repair.Sequences;
 /// <summary>Reads the sequences of a database, and the limits that their columns set.</summary>
 internal static class SequenceCatalog
 {
+    const string Column = """([a-z_][a-z0-9_]*|"[^"]*")""";
+
+    /// <summary>A term of a check that no gap can break, as it tests columns only for NULL or for inequality.</summary>
+    const string Inequality = $"{Column} (IS (NOT )?NULL|(<>|IS DISTINCT FROM) {Column})";
+
+    /// <summary>The same if one sequence fills both columns, because a gap keeps the order of its numbers.</summary>
+    const string Comparison = $"{Column} [<=>]+ {Column}";
+
     /// <summary>
     /// A sequence fills the column that owns it, those whose default calls it, and those with a foreign key to them.
     /// A client may draw the primary key of the table that a sequence is named after, unless that key has a default.
-    /// Checks could run a user's code, so they are not evaluated: only their comparisons with numbers are read.
+    /// Checks could run a user's code, so they are not evaluated: only their comparisons with numbers are read,
+    /// and those between columns. Without its parentheses, the call of a function would look like a column.
     /// Each column of a partition key, also in an expression, has an internal dependency on its table.
     /// The facts are grouped instead of joined: the planner cannot estimate them, and its nested loops, like a NOT IN
     /// beyond work_mem, would take quadratic time.
@@ -54,11 +63,15 @@ internal static class SequenceCatalog
                 SELECT seqrelid, CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END,
                        CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END,
                        false, m[1] IS DISTINCT FROM quote_ident(attname), NULL
-                  FROM filled JOIN pg_attribute USING (attrelid, attnum)
+                  FROM (SELECT *, array_agg(attnum::int2) OVER (PARTITION BY seqrelid, attrelid) AS alike FROM filled) AS f
+                  JOIN pg_attribute USING (attrelid, attnum)
                   JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
                        pg_get_expr(conbin, CASE WHEN conrelid NOT IN (TABLE locked) THEN conrelid END) AS definition,
                        unnest(string_to_array(translate(definition, '()''', ''), ' AND ')) AS term,
                        regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
+                 WHERE definition ~ '[a-z0-9_"][(]' OR EXISTS (
+                     SELECT FROM unnest(string_to_array(term, ' OR ')) AS part
+                      WHERE part !~ '^{{Inequality}}$' AND NOT (part ~ '^{{Comparison}}$' AND conkey <@ alike))
                 UNION ALL
                 SELECT seqrelid, NULL, NULL, false, false,
                        pg_get_expr(adbin, 0) ~ '^[(]?nextval[(]''([^'']|'''')*''::regclass[)]([)]::[a-z]+)?$'

@@ -30,6 +30,9 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         CREATE TABLE checked (id serial CHECK (id BETWEEN -5 AND 999));
         CREATE TABLE positive (id serial CHECK (id >= 0));
         CREATE TABLE either (id serial CHECK (id > 0 AND (id < 500 OR id > 5000000)));
+        CREATE TABLE linked (id serial PRIMARY KEY, up int REFERENCES linked CHECK (up IS NULL OR up <> id));
+        CREATE TABLE links (a int REFERENCES linked, b int REFERENCES linked, CHECK (a < b));
+        CREATE TABLE capped (id serial, cap int, CHECK (id <= cap));
         CREATE SEQUENCE pooled_seq INCREMENT 50; CREATE TABLE pooled (id int2 PRIMARY KEY);
         CREATE SEQUENCE code; CREATE TABLE codes (id text DEFAULT lpad(nextval('code')::text, 4, '0'));
         CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 50;
@@ -57,6 +60,8 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         ("checked_id_seq", 101, 11),
         ("positive_id_seq", 101, 100_002),
         ("either_id_seq", 101, 1),
+        ("linked_id_seq", 101, 100_002),
+        ("capped_id_seq", 101, 1),
         ("pooled_seq", 5001, 351),
         ("code", 101, 1),
         ("restarted", 150, 100_051),
@@ -155,6 +160,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
                     "public.ranged_id_seq",
                     "public.nested_id_seq",
                     "public.either_id_seq",
+                    "public.capped_id_seq",
                     "public.code",
                     "public.invoice_seq",
                     "public.yearly",
@@ -166,7 +172,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
             var result = await LeaveGapAsync();
             Assert.True(result is { IsDone: true });
             Assert.Matches(
-                "Did not move shop.public.either_id_seq, shop.public.code on node-2: a check",
+                "Did not move shop.public.either_id_seq, shop.public.capped_id_seq, shop.public.code on node-2: a check",
                 result.Outcome
             );
         }
