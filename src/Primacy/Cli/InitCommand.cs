@@ -318,6 +318,7 @@ internal sealed class InitCommand(CommandCall call)
         }
         else
             _screen.Commands($"Add --apply, or run this in psql as a superuser on {primary}:", [.. script.Lines]);
+        _screen.Section("These sequences get no gap, so new rows can take the IDs of lost ones:", script.WithoutGap);
         _screen.Section("Privileges that init does not revoke:", script.Unneeded);
         return script;
     }

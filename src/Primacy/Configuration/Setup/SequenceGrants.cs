@@ -12,9 +12,6 @@ internal static class SequenceGrants
 {
     const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1";
 
-    /// <summary>The most sequences of a database that are named as getting no gap.</summary>
-    const int NamedMax = 20;
-
     static readonly string Revoked = SqlText.QuoteLiteral(SequenceCatalog.RevokedSql("holder").ReplaceLineEndings(" "));
 
     /// <summary>
@@ -52,10 +49,12 @@ internal static class SequenceGrants
     public static string WithoutCommit(string statement) =>
         statement.Replace("IF part > 0 THEN COMMIT;", "IF part > 0 THEN EXIT;", StringComparison.Ordinal);
 
+    /// <param name="withoutGap">Gets a sentence for each sequence that gets no gap, so that its keys can clash.</param>
     public static async Task<List<(string Database, string Sql)>> ListAsync(
         ConnectionSettings superuser,
         ClusterOptions cluster,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        List<string>? withoutGap = null
     )
     {
         List<(string Database, string Sql)> statements = [];
@@ -73,8 +72,7 @@ internal static class SequenceGrants
             if (cluster.RepairOptions.SequenceGap > 0)
             {
                 statements.AddRange(SequenceJump.Create(mover).Select(sql => (database, sql)));
-                var skipped = await ListSkippedAsync(superuser with { Database = database }, cancellation);
-                statements.AddRange(skipped.Select(text => (database, SqlText.Comment(text))));
+                withoutGap?.AddRange(await ListSkippedAsync(superuser with { Database = database }, cancellation));
             }
         }
         return statements;
@@ -102,19 +100,12 @@ internal static class SequenceGrants
         }
     }
 
-    /// <summary>Names the sequences that get no gap, so that their keys can still clash.</summary>
     static async Task<IEnumerable<string>> ListSkippedAsync(ConnectionSettings login, CancellationToken cancellation)
     {
         await using var session = await PostgresConnection.OpenAsync(login, SetupScript.Timeout, cancellation);
-        List<string> lines =
-        [
-            .. from sequence in await SequenceCatalog.ReadAsync(session)
+        return from sequence in await SequenceCatalog.ReadAsync(session)
             let reason = SequenceMove.FindReasonAgainstGap(sequence)
             where reason is not null
-            select $"The sequence {sequence.Name} gets no gap at a promotion: {reason}.",
-        ];
-        return lines.Count > NamedMax
-            ? [.. lines.Take(NamedMax), $"{lines.Count - NamedMax} further sequences get no gap."]
-            : lines;
+            select $"{login.Database}.{sequence.Name}: {reason}.";
     }
 }

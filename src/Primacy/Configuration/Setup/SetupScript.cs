@@ -51,6 +51,9 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
     /// <summary>Sentences about privileges that the roles have, and that the mode does not need.</summary>
     public List<string> Unneeded { get; } = [];
 
+    /// <summary>The sequences that get no gap, each with the reason.</summary>
+    public List<string> WithoutGap { get; } = [];
+
     /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
     public IEnumerable<string> Lines => _lacksDatabase ? LinesOfDatabases.Prepend(CreateDatabase) : LinesOfDatabases;
 
@@ -122,7 +125,7 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
                 repair.ApplyTo(own),
                 name => name == own.Database || cluster.RepairOptions.SequenceGap > 0
             );
-        _ofSequences = await SequenceGrants.ListAsync(primary.Login, cluster, cancellation);
+        _ofSequences = await SequenceGrants.ListAsync(primary.Login, cluster, cancellation, WithoutGap);
         foreach (var statement in RolePrivileges.ForRepairs(role, Major))
             Add(statement);
 

@@ -229,13 +229,14 @@ public sealed class InitAutomationTests : IAsyncLifetime
     [Fact]
     public async Task Init_BesideASuperusersApplicationInPostgres_LetsAFenceCloseThatDatabase()
     {
-        await RunAsync("INSERT INTO sold DEFAULT VALUES");
+        await RunAsync("INSERT INTO sold DEFAULT VALUES; CREATE SEQUENCE ring CYCLE");
         const string IsCounted = "SELECT pg_stat_get_tuples_inserted('sold'::regclass) > 0";
         await LabPolling.UntilAsync(() => _lab.QueryScalarAsync<bool>(1, IsCounted, Cancellation));
 
         await AssertAppliesAsync(["Create the database primacy"], "--repair", "protect");
 
         var own = await RunInitAsync(Both, "--apply");
+        Assert.Contains("postgres.public.ring: the numbers cycle.", own.Out, StringComparison.Ordinal);
         Assert.Contains("Nothing is missing", own.Out, StringComparison.Ordinal);
         var lines = await File.ReadAllLinesAsync(Configuration, Cancellation);
         await File.WriteAllLinesAsync(

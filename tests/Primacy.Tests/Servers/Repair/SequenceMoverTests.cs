@@ -153,7 +153,8 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         else
         {
             var superuser = SettingsOf(2) with { User = LabCluster.SuperuserRole };
-            var ofInit = await SequenceGrants.ListAsync(superuser, _cluster, Cancellation);
+            List<string> withoutGap = [];
+            await SequenceGrants.ListAsync(superuser, _cluster, Cancellation, withoutGap);
             Assert.Equal(
                 [
                     "public.ring",
@@ -165,9 +166,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
                     "public.invoice_seq",
                     "public.yearly",
                 ],
-                ofInit
-                    .Where(one => one.Sql.Contains("gets no gap", StringComparison.Ordinal))
-                    .Select(one => one.Sql.Split(' ')[3])
+                withoutGap.Select(line => line["shop.".Length..line.IndexOf(':', StringComparison.Ordinal)])
             );
             var result = await LeaveGapAsync();
             Assert.True(result is { IsDone: true });
