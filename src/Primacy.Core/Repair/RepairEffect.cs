@@ -182,4 +182,7 @@ internal sealed record RepairLogEntry(
 
     /// <summary>The standing order that ends with this entry; null if none does.</summary>
     public StandingOrder? EndedOrder { get; init; }
+
+    /// <summary>The promotion whose gap is complete with this entry; null if none is.</summary>
+    public Promotion? CompletedGap { get; init; }
 }

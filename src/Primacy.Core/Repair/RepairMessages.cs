@@ -80,7 +80,11 @@ internal static class RepairMessages
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
-            RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
+            RepairAction.MoveSequences => new(SequencesAction, result.Text),
+            RepairAction.LeaveGap => new(SequencesAction, result.Text)
+            {
+                CompletedGap = isDone ? SequenceGaps.FindPromotion(view, effect.Server.Instance) : null,
+            },
             _ => null,
         };
     }

@@ -141,9 +141,7 @@ internal sealed partial class RepairStateMachine
         switch (phase)
         {
             case LoserPhase.Open:
-                var last = Find(server).Last(RepairAction.LeaveGap);
-                if (SequenceGaps.IsWanted(View, member.Id, Context.Options, last))
-                    Begin(new(RepairAction.LeaveGap, RepairAuthority.Automation, server) { Gap = last?.Result.Gap });
+                LeaveGap(member, server);
                 break;
             case LoserPhase.Lifting when FenceRelease.FindReason(View, member.Id, Context) is { } reason:
                 Begin(new(RepairAction.Lift, authority, server) { Reason = reason });

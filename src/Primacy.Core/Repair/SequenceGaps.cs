@@ -35,6 +35,10 @@ internal static class SequenceGaps
                 : CanContinue(last.Result) && FindAge(view, member) < RetryTime
         );
 
+    /// <summary>Returns the last promotion of a member; null if it is not known as a primary.</summary>
+    public static Promotion? FindPromotion(ClusterView view, InstanceId member) =>
+        view[member]?.LastKnown is { Role: ServerRole.Primary } known ? new(member, known.RoleSince) : null;
+
     public static TimeSpan PauseAfter(int failures) => new(Math.Min(failures * PauseStep.Ticks, PauseMax.Ticks));
 
     /// <summary>
@@ -89,6 +93,10 @@ internal static class SequenceGaps
             ? fork
             : null;
 }
+
+/// <summary>A promotion, which a restart of the service or of the server does not change.</summary>
+/// <param name="SeenAt">The time at which the member was first observed as a primary.</param>
+internal sealed record Promotion(InstanceId Instance, DateTimeOffset SeenAt);
 
 /// <summary>The work of the earlier attempts at the gap of one promotion.</summary>
 /// <param name="Finished">The databases that need no further attempt.</param>

@@ -9,7 +9,7 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>The instructions of operators for future repairs of a cluster.</summary>
+/// <summary>The instructions of operators for future repairs of a cluster, and its last gap.</summary>
 internal sealed record RepairInstructions(string Cluster)
 {
     /// <summary>The key of the incident that must not be repaired automatically; null if there is none.</summary>
@@ -25,6 +25,9 @@ internal sealed record RepairInstructions(string Cluster)
 
     public StandingOrder? Order { get; init; }
 
+    /// <inheritdoc cref="RepairContext.LastGap"/>
+    public Promotion? LastGap { get; init; }
+
     public RepairInstructions WithVeto(string incident, string by) =>
         this with
         {
@@ -34,6 +37,15 @@ internal sealed record RepairInstructions(string Cluster)
         };
 
     public RepairInstructions Without(StandingOrder ended) => Order == ended ? this with { Order = null } : this;
+
+    /// <summary>Returns the change that is stored together with an entry; null if there is none.</summary>
+    public static Func<RepairInstructions, RepairInstructions>? FindChange(RepairLogEntry entry) =>
+        entry switch
+        {
+            { EndedOrder: { } order } => known => known.Without(order),
+            { CompletedGap: { } promotion } => known => known with { LastGap = promotion },
+            _ => null,
+        };
 }
 
 /// <summary>

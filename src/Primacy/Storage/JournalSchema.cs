@@ -257,6 +257,10 @@ internal static class JournalSchema
             ALTER TABLE remembered ADD COLUMN is_outdated INTEGER NOT NULL DEFAULT 0;
             ALTER TABLE remembered ADD COLUMN fence_chosen_after TEXT;
             """,
+        """
+            ALTER TABLE repair_instruction ADD COLUMN gap_instance TEXT;
+            ALTER TABLE repair_instruction ADD COLUMN gap_promoted_at TEXT;
+            """,
     ];
 
     public static int Newest => FirstReleased + Migrations.Length;

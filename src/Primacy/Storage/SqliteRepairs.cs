@@ -54,7 +54,8 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
     public IReadOnlyList<RepairInstructions> GetInstructions() =>
         file.Query(
             """
-            SELECT cluster, vetoed_incident, vetoed_by, rearmed_after, order_loser, order_keep, order_timeline, order_by
+            SELECT cluster, vetoed_incident, vetoed_by, rearmed_after, order_loser, order_keep, order_timeline, order_by,
+                gap_instance, gap_promoted_at
             FROM repair_instruction
             """,
             row => new RepairInstructions(row.GetString(0))
@@ -65,6 +66,7 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
                 Order = row.Text(4) is { } loser
                     ? new StandingOrder(new(loser), new(row.GetString(5)), new((uint)row.GetInt64(6)), row.GetString(7))
                     : null,
+                LastGap = row.Text(8) is { } promoted ? new(new(promoted), row.Time(9)) : null,
             }
         );
 
@@ -73,10 +75,11 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             $"""
             INSERT OR REPLACE INTO repair_instruction (cluster, vetoed_incident, vetoed_by,
                 rearmed_after, order_loser, order_keep,
-                order_timeline, order_by)
+                order_timeline, order_by, gap_instance, gap_promoted_at)
             VALUES ({instructions.Cluster}, {instructions.VetoedIncident}, {instructions.VetoedBy},
                 {instructions.RearmedAfter}, {instructions.Order?.Loser}, {instructions.Order?.Keep},
-                {instructions.Order?.Timeline}, {instructions.Order?.By})
+                {instructions.Order?.Timeline}, {instructions.Order?.By},
+                {instructions.LastGap?.Instance}, {instructions.LastGap?.SeenAt})
             """
         );
 

@@ -149,6 +149,22 @@ public sealed class AutomationSequenceTests
         Assert.Equal(isLeft ? [LeaveGap] : [], Poll(promoted, 20));
     }
 
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(-600, true)]
+    public void Gap_AfterARestartOfTheService_IsLeftOnlyForAnotherPromotion(int secondsOfStoredOne, bool isLeftAgain)
+    {
+        _context = Protect with { Options = new() { SequenceGap = 1000 } };
+        var promoted = Both.With(Silent("a", ProbeFailure.Refused));
+        Assert.Equal([LeaveGap], Poll(promoted, 2));
+        var stored = _log[^1].CompletedGap!;
+
+        _state = RepairState.Initial;
+        _context = _context with { LastGap = stored with { SeenAt = stored.SeenAt.AddSeconds(secondsOfStoredOne) } };
+
+        Assert.Equal(isLeftAgain ? [LeaveGap] : [], Poll(promoted, 20));
+    }
+
     [Fact]
     public void Gap_ThatFailsBriefly_IsContinuedUntilItIsLeft_WithoutANotification()
     {

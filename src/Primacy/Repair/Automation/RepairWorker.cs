@@ -51,7 +51,7 @@ internal sealed class RepairWorker(
             var step = RepairStateMachine.Step(State, inputs, time.GetUtcNow());
             Decision = step.State.Split?.Countdown.Decision;
             foreach (var entry in step.Entries)
-                log.Write(snapshot, entry, entry.EndedOrder is { } order ? known => known.Without(order) : null);
+                log.Write(snapshot, entry, RepairInstructions.FindChange(entry));
             (State, _isRearmed) = (step.State, false);
             _effects.RemoveAll(ended.Contains);
             foreach (var effect in step.Effects)

@@ -33,6 +33,8 @@ public sealed class SequenceProtectionTests
         await lab.PromoteAsync(2, Cancellation);
 
         await service.PageShowsAsync("/api/v1/audit", text);
+        await service.RestartAsync();
+        await Eventually.Holds(() => service.Cycle > 15, "the restarted service has had time for a second gap");
         Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
     }
 
