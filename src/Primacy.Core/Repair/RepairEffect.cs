@@ -40,7 +40,13 @@ internal sealed record RepairEffect(
     public bool IsChangeOfFence =>
         Plan is null
         && !IsAboutRouters
-        && Action is not (RepairAction.Export or RepairAction.MoveSequences or RepairAction.LeaveGap);
+        && Action
+            is not (
+                RepairAction.Export
+                or RepairAction.MoveSequences
+                or RepairAction.LeaveGap
+                or RepairAction.AwaitPromotion
+            );
 
     public bool IsAboutRouters =>
         Action
@@ -113,6 +119,9 @@ internal enum RepairAction
 
     /// <summary>Moving the sequences of a new primary ahead.</summary>
     LeaveGap,
+
+    /// <summary>Waiting on a standby, to begin <see cref="LeaveGap"/> at the moment of its promotion.</summary>
+    AwaitPromotion,
     Stop,
     Rejoin,
 }
@@ -133,7 +142,7 @@ internal sealed record EffectResult(RepairEffect Effect, EffectStatus Status, st
     /// <summary>The findings of <see cref="RepairAction.InspectRouter"/>.</summary>
     public EquatableArray<RouterInspection> Inspections { get; init; }
 
-    /// <summary>The progress of <see cref="RepairAction.LeaveGap"/>; null if it is unknown.</summary>
+    /// <summary>The progress of a gap in the sequences; null if it is unknown, or none was begun.</summary>
     public GapProgress? Gap { get; init; }
 }
 

@@ -231,6 +231,8 @@ internal static class RepairGate
             return effect.IsRequested || FenceRelease.FindReason(view, server, context) is not null
                 ? null
                 : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
+        if (action is RepairAction.AwaitPromotion && !SequenceGaps.MayTakeOver(view, server))
+            return Objection.Waiting(ObjectionCodes.Checking, $"No promotion of {server} is expected any more.");
         if (effect.IsAboutRouters)
             return CheckRouters(effect, context, view);
         if (!effect.IsChangeOfFence)

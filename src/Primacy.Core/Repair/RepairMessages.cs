@@ -30,6 +30,11 @@ internal static class RepairMessages
             return new(RouterAction, $"{effect.Reason} Attaching it.");
         if (effect.Action is RepairAction.DetachStandby)
             return new(RouterAction, $"{effect.Reason} Detaching it, if pgpool cannot reach it either.");
+        if (effect.Action is RepairAction.AwaitPromotion)
+            return new(
+                SequencesAction,
+                $"No primary responds. If {server} is promoted, its sequences are moved ahead at once, unless nothing was lost."
+            );
         if (effect.Plan is not null || last is { Status: not EffectStatus.Done })
             return null;
         return effect.Action switch

@@ -22,6 +22,9 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
 
     public RouterReplacement Routers { get; init; } = new();
 
+    /// <summary>The last gap that each member has begun at its promotion, before a poll has shown that.</summary>
+    public EquatableArray<EffectResult> BegunGaps { get; init; }
+
     /// <summary>Checks for a standby that is to be attached in pgpool, or was in the last step.</summary>
     public bool FollowsDetachedStandby(ClusterView view, RepairMode mode) =>
         Servers.Any(one => one.DetachedSince is not null)

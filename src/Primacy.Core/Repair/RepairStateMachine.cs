@@ -36,6 +36,7 @@ internal sealed partial class RepairStateMachine
         (_inputs, _now, _split) = (inputs, now, inputs.IsRearmed ? null : state.Split);
         (_servers, _pending) = ([.. state.Servers.Select(one => one.During(Context.Incident))], [.. state.Pending]);
         (_routers, _run) = (state.Routers, state.Run);
+        _begunGaps = CollectBegunGaps(state, inputs);
     }
 
     ClusterView View => _inputs.View;
@@ -57,6 +58,7 @@ internal sealed partial class RepairStateMachine
             && (
                 FenceRelease.IsOwned(state)
                 || SequenceGaps.IsWanted(view, one.Id, options, last: null)
+                || SequenceGaps.IsAwaited(view, one, options)
                 || view.Evidence.ManagerReports.Any(report => RouterCorrection.HasMissedFailover(view, report, one))
             )
         );
@@ -96,6 +98,7 @@ internal sealed partial class RepairStateMachine
                 Pending = [.. _pending],
                 Routers = _routers,
                 Run = _run,
+                BegunGaps = _begunGaps,
             },
             [.. _entries],
             [.. _effects]
@@ -367,6 +370,7 @@ internal sealed partial class RepairStateMachine
             RepairAction.InspectRouter => TimeSpan.FromSeconds(1),
             RepairAction.Lift => UnseenTime,
             RepairAction.LeaveGap => SequenceGaps.PauseAfter(failures),
+            RepairAction.AwaitPromotion when failures > 0 => TimeSpan.FromMinutes(1),
             _ => TimeSpan.FromSeconds(2),
         };
 

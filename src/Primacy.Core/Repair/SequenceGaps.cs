@@ -35,6 +35,18 @@ internal static class SequenceGaps
                 : CanContinue(last.Result) && FindAge(view, member) < RetryTime
         );
 
+    /// <summary>Checks for a standby whose promotion is to be awaited, so that its gap precedes the clients.</summary>
+    public static bool IsAwaited(ClusterView view, Member member, RepairOptions options) =>
+        options.SequenceGap > 0 && member.State is { Role: ServerRole.Standby } && MayTakeOver(view, member.Id);
+
+    /// <summary>Checks that a primary has recently stopped responding, and no other member has replaced it.</summary>
+    public static bool MayTakeOver(ClusterView view, InstanceId member) =>
+        view.Primaries.All(one => one.Id == member)
+        && view.Members.Any(one =>
+            one is { Newest.State: null, LastKnown: { Role: ServerRole.Primary } former }
+            && (view.At - former.SeenAt).Duration() < RetryTime
+        );
+
     /// <summary>Returns the last promotion of a member; null if it is not known as a primary.</summary>
     public static Promotion? FindPromotion(ClusterView view, InstanceId member) =>
         view[member]?.LastKnown is { Role: ServerRole.Primary } known ? new(member, known.RoleSince) : null;
@@ -86,12 +98,12 @@ internal static class SequenceGaps
     /// null. A former primary that responded at the fork, or beyond it, was started again after that shutdown.
     /// </summary>
     public static Lsn? FindForkOfSwitchover(ClusterView view, InstanceId primary) =>
-        view[primary]?.State?.RecoveryEnd is { } fork
-        && !view.Members.Any(one =>
-            one.Id != primary && one.LastKnown is { Role: ServerRole.Primary } former && former.Lsn >= fork
-        )
-            ? fork
-            : null;
+        view[primary]?.State?.RecoveryEnd is { } fork && MayBeSwitchover(view, primary, fork) ? fork : null;
+
+    public static bool MayBeSwitchover(ClusterView view, InstanceId successor, Lsn fork) =>
+        !view.Members.Any(one =>
+            one.Id != successor && one.LastKnown is { Role: ServerRole.Primary } former && former.Lsn >= fork
+        );
 }
 
 /// <summary>A promotion, which a restart of the service or of the server does not change.</summary>

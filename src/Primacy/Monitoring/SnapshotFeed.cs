@@ -47,20 +47,20 @@ internal sealed class SnapshotFeed
     public void Publish(ClusterSnapshot snapshot)
     {
         var last = Newest.GetValueOrDefault(snapshot.Cluster);
-        var hasNewPrimary =
+        var havePrimariesChanged =
             (snapshot.FindSplit() is not null && last?.FindSplit() is null)
             || (IsUndecided(last) && !IsUndecided(snapshot))
-            || (last is { IsComplete: true } && snapshot.View.Primaries.Count > last.View.Primaries.Count);
+            || (last is { IsComplete: true } && snapshot.View.Primaries.Count != last.View.Primaries.Count);
         ImmutableInterlocked.Update(ref _newest, static (all, one) => all.SetItem(one.Cluster, one), snapshot);
         Volatile.Read(ref _acrossSites)?.Publish(snapshot.AcrossSites());
         Signal();
-        if (hasNewPrimary)
+        if (havePrimariesChanged)
             Interlocked.Exchange(ref _primary, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
         static bool IsUndecided(ClusterSnapshot? one) => one?.FindSplit() is { Verdict.Recommendation.IsPending: true };
     }
 
-    /// <summary>Completes when any cluster gets another primary, or its split fires or is decided.</summary>
+    /// <summary>Completes when any cluster gets or loses a primary, or its split fires or is decided.</summary>
     public Task NextPrimary() => Volatile.Read(ref _primary).Task;
 
     /// <summary>Passes the result of a fence to the next check of its cluster.</summary>

@@ -22,6 +22,10 @@ public sealed class AutomationSequenceTests
     bool _hasIncidents = true;
     EquatableArray<Incidents.Incident> _losses;
 
+    static SplitCluster Outage =>
+        Both.With(Silent("a", ProbeFailure.Refused) with { LastKnown = Both.Members[0].LastKnown })
+            .With(Standby("b", "a"));
+
     static SplitCluster Closed => Returned.With(Fenced(Returned.Members[0]));
 
     [Fact]
@@ -166,6 +170,36 @@ public sealed class AutomationSequenceTests
     }
 
     [Fact]
+    public void Promotion_WhileNoPrimaryResponds_IsAwaitedAfterAnEntry_AndItsGapIsContinued()
+    {
+        _context = Protect with { Options = new() { SequenceGap = 1000 } };
+        Assert.True(RepairStateMachine.HasWork(Outage.PolledAt(_now).View, _context.Options));
+
+        Assert.Equal([AwaitPromotion], Poll(Outage, 1));
+        Assert.Equal("repair.sequences", Assert.Single(_log).Action);
+        // The polls may show the promotion later than the waiting session does.
+        Assert.Empty(Poll(Outage, 5));
+
+        Assert.Equal([LeaveGap], Poll(Outage.With(Primary("b", 4, 0x5100)), 1));
+        Assert.Same(_gap, Assert.Single(_state.Pending).Gap);
+    }
+
+    [Fact]
+    public void Promotion_IsNotAwaited_WithoutPermissionOrAGap_OrBesideAPrimary()
+    {
+        var allowed = Protect with { Options = new() { SequenceGap = 1000 } };
+        RepairContext[] others = [Protect, allowed with { IsInMaintenance = true }, allowed with { IsFollower = true }];
+        foreach (var context in others)
+        {
+            _context = context;
+            Assert.Empty(Poll(Outage, 3));
+        }
+
+        _context = allowed;
+        Assert.DoesNotContain(AwaitPromotion, Poll(Outage.With(Primary("a", 3, 0x5100)), 3));
+    }
+
+    [Fact]
     public void Gap_ThatFailsBriefly_IsContinuedUntilItIsLeft_WithoutANotification()
     {
         var promoted = PromoteWithFailingGap();
@@ -270,7 +304,7 @@ public sealed class AutomationSequenceTests
                         one.Action is LeaveGap ? "Its outcome." : ""
                     )
                     {
-                        Gap = one.Action is LeaveGap ? _gap : null,
+                        Gap = one.Action is LeaveGap or AwaitPromotion ? _gap : null,
                     }),
                 ],
                 Losses = _losses,

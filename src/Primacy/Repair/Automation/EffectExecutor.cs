@@ -97,8 +97,20 @@ internal sealed partial class EffectExecutor(
                 await mover.MoveBeyondAsync(keep, server, objection, stop)
             ),
             (RepairAction.LeaveGap, _, { } mover) => await LeaveGapAsync(mover),
+            (RepairAction.AwaitPromotion, _, { } mover) => await AwaitPromotionAsync(mover),
             _ => throw new System.Diagnostics.UnreachableException(),
         };
+
+        async Task<EffectResult> AwaitPromotionAsync(SequenceMover mover)
+        {
+            var (isDone, progress) = await mover.AwaitPromotionAsync(
+                server,
+                fork => SequenceGaps.MayBeSwitchover(view, server.Instance, fork),
+                objection,
+                stop
+            );
+            return new(effect, isDone ? EffectStatus.Done : EffectStatus.Failed) { Gap = progress };
+        }
 
         async Task<EffectResult> LeaveGapAsync(SequenceMover mover)
         {

@@ -28,9 +28,12 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
 
     public bool HasWorkIn(GapRound round) => _draws?.Contains(round) ?? round is GapRound.Busiest;
 
+    /// <summary>Plans the gaps in advance, so that a round only has to draw. It changes nothing.</summary>
+    public async Task PrepareAsync(PostgresConnection session) => _draws = await ReadDrawsAsync(session);
+
     public async Task RunAsync(PostgresConnection session, GapRound round)
     {
-        _draws ??= Plan(await SequenceCatalog.ReadAsync(session, skipsLocked: true)).ToLookup(one => one.Round);
+        _draws ??= await ReadDrawsAsync(session);
         var isSlow = _draws[round].Any(one => one.Sequence.Method is JumpMethod.Nextval);
         foreach (var draws in _draws[round].Chunk(isSlow ? 1 : DrawsPerTrip))
         {
@@ -49,6 +52,9 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
             );
         }
     }
+
+    async Task<ILookup<GapRound, Draw>> ReadDrawsAsync(PostgresConnection session) =>
+        Plan(await SequenceCatalog.ReadAsync(session, skipsLocked: true)).ToLookup(one => one.Round);
 
     Task<long?[]> DrawAsync(PostgresConnection session, IEnumerable<Draw> draws) =>
         Task.WhenAll(draws.Select(one => move.DrawAsync(session, database, one.Sequence, one.Count, one.IsLast)));
@@ -90,7 +96,10 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
         var key = (database, sequence.Oid);
         if (!earlier.Ends.ContainsKey(key))
             Ends[key] = last + whole * sequence.Increment;
-        return earlier.CountMissing(key, last, sequence.Increment, whole);
+        var missing = earlier.CountMissing(key, last, sequence.Increment, whole);
+        if (missing == 0)
+            move.CountAsMoved(database, sequence);
+        return missing;
     }
 
     sealed record Draw(GapRound Round, SequenceState Sequence, long Count, bool IsLast);

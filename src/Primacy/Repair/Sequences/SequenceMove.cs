@@ -79,6 +79,12 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         return false;
     }
 
+    public void CountAsMoved(string database, SequenceState sequence)
+    {
+        lock (_gate)
+            _moved.Add(NameOf(database, sequence));
+    }
+
     public void Skip(string database, SequenceState sequence, string reason)
     {
         lock (_gate)
@@ -139,11 +145,8 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         try
         {
             var last = await SequenceCatalog.DrawAsync(session, sequence, count);
-            lock (_gate)
-            {
-                if (isLast)
-                    _moved.Add(NameOf(database, sequence));
-            }
+            if (isLast)
+                CountAsMoved(database, sequence);
             return last;
         }
         catch (ServerErrorException refused)

@@ -13,20 +13,25 @@ namespace Primacy.Repair.Sequences;
 internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserved, TimeProvider time)
 {
     /// <summary>The databases with the most clients come first.</summary>
-    const string DatabasesSql = """
+    public const string DatabasesSql = """
         SELECT datname, has_database_privilege(oid, 'CONNECT') FROM pg_database WHERE datallowconn AND NOT datistemplate
          ORDER BY pg_stat_get_db_numbackends(oid) DESC, pg_stat_get_db_xact_commit(oid) DESC, 1
         """;
 
-    const int SessionsMax = 4;
+    public const int SessionsMax = 4;
+
+    /// <summary>Each one is queried a hundred times a second. Further standbys get their gap after a poll.</summary>
+    const int AwaitedStandbysMax = 20;
 
     /// <summary>Each one costs a connection in each check. The privilege to connect is checked for all.</summary>
-    const int TriedDatabasesMax = 20;
+    public const int TriedDatabasesMax = 20;
 
     static readonly TimeSpan FlushPause = TimeSpan.FromMilliseconds(20);
     static readonly TimeSpan ProofTimeout = TimeSpan.FromSeconds(2);
     static readonly TimeSpan StatementTimeout = TimeSpan.FromSeconds(30);
     static readonly TimeSpan TotalTimeout = TimeSpan.FromMinutes(1);
+
+    int _awaitedStandbys;
 
     /// <summary>Moves each sequence that is behind the loser's. A second call changes nothing.</summary>
     public async Task<StepResult?> MoveBeyondAsync(
@@ -74,7 +79,8 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             .Select(one => one.Name)
             .Except(earlier.Finished)
             .ToList();
-        if (await isSwitchover)
+        // Without a quick proof, the promotion counts as a failover.
+        if (await isSwitchover is true)
             return (
                 new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown."),
                 earlier
@@ -104,6 +110,45 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         if (!progress.Ends.IsEmpty)
             await FlushAsync(primary, move, deadline.Token);
         return (move.ToResult($"ahead by up to {options.SequenceGap} numbers"), progress);
+    }
+
+    /// <summary>
+    /// Waits until a standby is promoted or there is an objection, and then begins the gap that
+    /// <see cref="LeaveGapAsync"/> completes. The progress is null if nothing was moved.
+    /// </summary>
+    /// <param name="mayBeSwitchover">See <see cref="SequenceGaps.MayBeSwitchover"/>.</param>
+    public async Task<(bool IsDone, GapProgress? Progress)> AwaitPromotionAsync(
+        RepairTarget standby,
+        Func<Lsn, bool> mayBeSwitchover,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    )
+    {
+        if (lookup.FindConnectionForChanges(standby) is not { } login)
+            return (false, null);
+        await using var wait = new PromotionWait(
+            login,
+            lookup.OptionsOf(standby.Cluster),
+            IsFailoverAsync,
+            objection,
+            time
+        );
+        try
+        {
+            var hasRoom = Interlocked.Increment(ref _awaitedStandbys) <= AwaitedStandbysMax;
+            return (hasRoom && await wait.RunAsync(standby, cancellation), wait.Progress);
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            return (false, wait.Progress);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _awaitedStandbys);
+        }
+
+        async Task<bool> IsFailoverAsync(Lsn fork) =>
+            !mayBeSwitchover(fork) || await IsSwitchoverAsync(standby, fork, cancellation) is false;
     }
 
     /// <summary>
@@ -151,13 +196,13 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         }
     }
 
-    /// <summary>Without a quick proof, the promotion counts as a failover.</summary>
-    async Task<bool> IsSwitchoverAsync(RepairTarget primary, Lsn? fork, CancellationToken cancellation)
+    /// <summary>Returns null if the WAL before the fork cannot be read quickly.</summary>
+    async Task<bool?> IsSwitchoverAsync(RepairTarget primary, Lsn? fork, CancellationToken cancellation)
     {
         using var deadline = new Deadline(ProofTimeout, time, cancellation);
-        return fork is { } at
-            && lookup.FindConnection(primary) is { } reader
-            && await ShutdownEvidence.ReadWalAsync(primary.Instance, reader, at, time, deadline.Token) is true;
+        return fork is { } at && lookup.FindConnection(primary) is { } reader
+            ? await ShutdownEvidence.ReadWalAsync(primary.Instance, reader, at, time, deadline.Token)
+            : null;
     }
 
     async Task<List<(string Name, bool MayConnect)>> ListDatabasesAsync(

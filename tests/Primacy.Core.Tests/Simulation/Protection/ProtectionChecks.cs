@@ -113,7 +113,10 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
     public void CheckAction(RepairAction action, SimulatedServer server)
     {
         Require(Cluster.Configuration.Mode is RepairMode.Protect, $"1: {action} in a cluster that is only watched");
-        Require(!Episode.IsHarmless || action is RepairAction.LeaveGap, $"1: {action} without a fault");
+        Require(
+            !Episode.IsHarmless || action is RepairAction.LeaveGap or RepairAction.AwaitPromotion,
+            $"1: {action} without a fault"
+        );
         Require(IsAllowed || action is RepairAction.Export, $"5: {action} on {server.Name} although it is not allowed");
         if (action is RepairAction.Lift)
             Require(

@@ -254,6 +254,18 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Gap_ThatAWaitingSessionHasBegun_IsCompletedOnce()
+    {
+        var (_, begun) = await Mover.AwaitPromotionAsync(_keep, _ => false, () => null, Cancellation);
+        Assert.Equal(100_002, await NextAsync("orders_id_seq"));
+
+        var (result, _) = await Mover.LeaveGapAsync(_keep, null, begun!, () => null, Cancellation);
+
+        Assert.True(result is { IsDone: true });
+        Assert.Equal((100_003, 100_002), (await NextAsync("orders_id_seq"), await NextAsync("positive_id_seq")));
+    }
+
+    [Fact]
     public async Task Trial_NamesWhatLacksAGrant_ButNotWhatWasRevoked_AndDrawsNothing()
     {
         await RunAsync(2, "REVOKE USAGE ON positive_id_seq FROM primacy");

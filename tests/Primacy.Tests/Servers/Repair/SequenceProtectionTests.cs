@@ -1,5 +1,8 @@
+using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 using Primacy.Lab;
+using Primacy.Monitoring;
+using Primacy.Repair.Automation;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Lab;
 using Xunit;
@@ -30,11 +33,15 @@ public sealed class SequenceProtectionTests
         await using var service = await StartAsync(lab, "auto");
 
         await (isClean ? lab.StopAsync(1, Cancellation) : lab.KillAsync(1, Cancellation));
+        await service.PageShowsAsync("/api/v1/audit", "If node-2 is promoted");
         await lab.PromoteAsync(2, Cancellation);
 
         await service.PageShowsAsync("/api/v1/audit", text);
         await service.RestartAsync();
-        await Eventually.Holds(() => service.Cycle > 15, "the restarted service has had time for a second gap");
+        var feed = service.Services.GetRequiredService<SnapshotFeed>();
+        await Eventually.Holds(() => feed.Newest.GetValueOrDefault("orders") is { Protection: not null }, "a check");
+        var workers = service.Services.GetRequiredService<RepairWorkers>();
+        await Eventually.Holds(() => workers.Idle.IsCompleted, "a second gap would have been left");
         Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
     }
 
