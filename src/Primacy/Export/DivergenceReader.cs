@@ -155,7 +155,10 @@ internal sealed class DivergenceReader(
     )
     {
         await (kept?.StopStreamAsync() ?? Task.CompletedTask);
-        var sides = Array.ConvertAll(servers, server => new BranchReader(server, sizeMax, directory is { }));
+        var sides = Array.ConvertAll(
+            servers,
+            server => new BranchReader(server, sizeMax, directory is { }) { Witness = FindWitness(server) }
+        );
         await Task.WhenAll(
             sides.Select(side =>
                 Task.Run(() => side.ReadAsync(fork.Position, fork.Available, cancellation), cancellation)
@@ -173,6 +176,12 @@ internal sealed class DivergenceReader(
         };
         // The timeline histories suffice for the export of one side, but not for the conflicts of two.
         return WithGap(await builder.BuildAsync(cancellation), sides is [_] && fork.IsKnown ? null : fork.Error);
+
+        ForkWitness? FindWitness(ComparedServer side) =>
+            fork is { IsKnown: true, HasDiverged: true }
+            && (kept ?? Array.Find(servers, one => one != side)) is { } other
+                ? new(other.Settings, timeout)
+                : null;
     }
 
     async Task<DataDivergence> ReadFromForkAsync(
@@ -226,10 +235,9 @@ internal sealed class DivergenceReader(
         if (position is not { } fork)
             return (null, error);
         var differsEarlier = comparer is { Relation: WalRelation.Apart } && comparer.From < fork;
-        return (
-            new(fork, comparer?.One.Start, error is null || (fork == presumed?.At && !differsEarlier), error),
-            error
-        );
+        var isKnown = error is null || (fork == presumed?.At && !differsEarlier);
+        var hasDiverged = fork == presumed?.At || comparer is { HasForked: true };
+        return (new(fork, comparer?.One.Start, isKnown, error) { HasDiverged = hasDiverged }, error);
 
         static bool HasReached(ComparedServer server, Lsn fork) =>
             server.Error is null && server.Info!.FlushedLsn >= fork;
@@ -263,4 +271,8 @@ internal sealed class DivergenceReader(
 /// <param name="Available">The start of a segment that both had a moment ago; null if there is none.</param>
 /// <param name="IsKnown">True if their WAL or their timeline histories show the position.</param>
 /// <param name="Error">The reason why their WAL does not show it; null if it does.</param>
-internal sealed record FoundFork(Lsn Position, Lsn? Available, bool IsKnown, string? Error);
+internal sealed record FoundFork(Lsn Position, Lsn? Available, bool IsKnown, string? Error)
+{
+    /// <summary>False if one server may only be behind the other, and then commits the same transactions.</summary>
+    public bool HasDiverged { get; init; }
+}

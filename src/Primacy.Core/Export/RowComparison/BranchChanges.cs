@@ -17,6 +17,7 @@ namespace Primacy.Export.RowComparison;
 internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 {
     const int RecentFiles = 256;
+    const int UnknownStartsMax = 1_000;
 
     readonly Lsn _start = start;
     readonly Dictionary<RelationFile, BranchFile> _files = [];
@@ -72,6 +73,9 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 
     /// <summary>Committed transactions that may have changed rows before the start of reading.</summary>
     public long CommitsWithUnknownStart { get; private set; }
+
+    /// <summary>The IDs of the first of them, except prepared ones, which both sides of a fork can commit.</summary>
+    public List<uint> UnknownStarts { get; } = [];
 
     /// <summary>True if a whole database was created, moved or dropped.</summary>
     public bool HasChangedDatabases { get; private set; }
@@ -367,7 +371,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         var hasUnknownStart =
             !_baseline.Covers(end) && !new TransactionBaseline(FirstAfterFork, IsFresh: false).Covers(end);
         if (hasUnknownStart)
-            CommitsWithUnknownStart++;
+            AddUnknownStart(end);
         if (end.DropsFiles)
             RemoveFiles(end, transaction, at);
         if (transaction is null)
@@ -382,6 +386,13 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         }
         _committed.Add(transaction, at);
         Log?.Add(transaction, end, Fork, hasUnknownStart);
+    }
+
+    void AddUnknownStart(in TransactionEnd end)
+    {
+        CommitsWithUnknownStart++;
+        if (!end.WasPrepared && UnknownStarts.Count < UnknownStartsMax)
+            UnknownStarts.Add(end.TransactionId);
     }
 
     bool IsVisible(in TransactionEnd end, OpenTransaction? transaction)

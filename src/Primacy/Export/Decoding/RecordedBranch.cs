@@ -14,17 +14,6 @@ namespace Primacy.Export.Decoding;
 /// <param name="presumedFork">The fork as it was known during the recording.</param>
 internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, TimeProvider time)
 {
-    /// <summary>
-    /// The kept primary regards a transaction that was open at the fork as aborted. An ID that it has used itself, or
-    /// not yet, is newer than all of those. This needs no WAL from before the fork.
-    /// </summary>
-    const string FirstAfterForkSql = """
-        SELECT id FROM ids, CAST(pg_snapshot_xmax(pg_current_snapshot())::text AS int8) AS next,
-                       CAST(next + (id - next)::bit(32)::int4 AS int8) AS whole
-         WHERE CASE WHEN whole >= next THEN true WHEN whole > 0 THEN pg_xact_status(whole::text::xid8) = 'committed' END
-         ORDER BY whole LIMIT 1
-        """;
-
     const string LackOfRoomName = "too-large";
 
     /// <summary>The survey does not count the rows of catalogs.</summary>
@@ -321,7 +310,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         )
         {
             Recorded = recorded with { Info = recorded.Info with { FlushedLsn = survey.End } },
-            FirstAfterFork = fork == proven ? await FindFirstAfterForkAsync(kept.Settings, survey, cancellation) : null,
+            Witness = fork == proven ? new(kept.Settings, Timeout) : null,
             RewrittenCatalogs = tables
                 .Where(one => CatalogFiles.IsInitial(one.Value.Oid) && one.Key.Number != one.Value.Oid)
                 .ToDictionary(one => one.Key, one => one.Value.Oid),
@@ -343,20 +332,6 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             return null;
         }
         return branch;
-    }
-
-    static async Task<uint?> FindFirstAfterForkAsync(
-        ConnectionSettings primary,
-        BranchSurvey survey,
-        CancellationToken cancellation
-    )
-    {
-        await using var connection = await PostgresConnection.OpenAsync(primary, Timeout, cancellation);
-        var ids = $"WITH ids (id) AS (SELECT unnest('{{{string.Join(',', survey.FirstCommits)}}}'::int8[]))";
-        return await new RowReader(connection)
-            .ReadAllAsync($"{ids} {FirstAfterForkSql}")
-            .Select(row => (uint?)row.GetInt64(0))
-            .FirstOrDefaultAsync(cancellation);
     }
 
     /// <summary>Reads all records. Returns a sentence if they end too early.</summary>

@@ -28,12 +28,13 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     WalReader _reader = null!;
     Lsn _start;
     int? _concurrentMax;
+    uint? _firstAfterFork;
 
     /// <summary>The recording of a side that is gone. The server then supplies only the common WAL before it.</summary>
     public RecordedServer? Recorded { get; init; }
 
-    /// <inheritdoc cref="BranchChanges.FirstAfterFork"/>
-    public uint? FirstAfterFork { get; init; }
+    /// <summary>The other side, if the fork is known; otherwise only WAL shows when a transaction began.</summary>
+    public ForkWitness? Witness { get; init; }
 
     /// <inheritdoc cref="TransactionLog.RewrittenCatalogs"/>
     public Dictionary<RelationFile, uint> RewrittenCatalogs { get; init; } = [];
@@ -94,7 +95,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         var start = fork.SegmentStart(segment);
         var readable = available ?? Server.FlushedLsn.SegmentStart(segment);
         var (step, isLast, oldest) = (segment, false, Oldest);
-        while (await TryReadAsync(start, fork, isLast, cancellation) is var result and not ReadResult.Done)
+        while (await TryReadWithWitnessAsync(start, fork, isLast, cancellation) is var result and not ReadResult.Done)
         {
             if (result == ReadResult.NeedsEarlierStart)
                 readable = start;
@@ -264,6 +265,41 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             );
     }
 
+    /// <summary>
+    /// Reads again if the witness shows the start of further transactions. A server's own earlier WAL comes first,
+    /// because that also has the last commit before the fork. For a recording, it would have to be fetched.
+    /// </summary>
+    async Task<ReadResult> TryReadWithWitnessAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)
+    {
+        var result = await TryReadAsync(start, fork, isLast, cancellation);
+        while (
+            result is not ReadResult.WalRemoved
+            && (isLast || Recorded is not null)
+            && await AskWitnessAsync(cancellation) is { } first
+        )
+        {
+            _firstAfterFork = first;
+            result = await TryReadAsync(start, fork, isLast, cancellation);
+        }
+        return result;
+    }
+
+    /// <summary>Returns the oldest transaction with an unknown start that began after the fork; null if none.</summary>
+    async Task<uint?> AskWitnessAsync(CancellationToken cancellation)
+    {
+        if (Witness is null || Changes.UnknownStarts is [])
+            return null;
+        try
+        {
+            return await Witness.FindFirstAfterForkAsync(Changes.UnknownStarts, cancellation);
+        }
+        catch (Exception e) when (Recorded is null && DivergenceReader.IsServerError(e, cancellation))
+        {
+            // A recording can be decoded again, but a server may soon be rewound. So it is exported with the gap.
+            return null;
+        }
+    }
+
     async Task<ReadResult> TryReadAsync(Lsn start, Lsn fork, bool isLast, CancellationToken cancellation)
     {
         await server.StopStreamAsync();
@@ -271,7 +307,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         {
             Log = logsTransactions ? new(sizeMax) { RewrittenCatalogs = RewrittenCatalogs } : null,
             ConcurrentMax = _concurrentMax,
-            FirstAfterFork = FirstAfterFork,
+            FirstAfterFork = _firstAfterFork,
             Filter = CreateFilter?.Invoke(),
         };
         foreach (var (database, snapshot) in _snapshots)

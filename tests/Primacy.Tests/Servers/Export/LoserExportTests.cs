@@ -175,6 +175,49 @@ public sealed class LoserExportTests : IDisposable
         Assert.Contains("2 carried, 2 held back", output, StringComparison.Ordinal);
     }
 
+    /// <summary>The remaining segment has no record that shows which transactions were running at its start.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Export_CleanStopRemovedEarlierWal_LacksOnlyATransactionThatBeganThere(bool beginsEarlier)
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(1, Accounts, "CHECKPOINT");
+        await using var open = await servers.ConnectAsync(1);
+        await WalEvidenceLab.RunAsync(open, beginsEarlier ? "BEGIN; INSERT INTO t VALUES (1)" : "BEGIN");
+        var removed = await servers.QueryAsync(1, "SELECT pg_walfile_name(pg_switch_wal())");
+        await servers.SplitAsync(2);
+        await WalEvidenceLab.RunAsync(open, "INSERT INTO t VALUES (2); COMMIT");
+        await servers.RunAsync(1, "INSERT INTO account VALUES (4, 44)", "UPDATE account SET balance = 22 WHERE id = 2");
+        await servers.Lab.StopAsync(1, Cancellation);
+        await servers.Lab.StartAsync(1, Cancellation);
+        await servers.RunAsync(2, "INSERT INTO account VALUES (9, 99)");
+        Assert.False(File.Exists(Path.Combine(servers.Lab.Instances[0].DataDirectory, "pg_wal", removed)));
+
+        var result = await ExportAsync(servers);
+        await MergeAsync(servers, Add);
+
+        string[] gaps = beginsEarlier ? ["1 transaction of node-1 may have begun before its oldest WAL."] : [];
+        Assert.Equal(gaps, result.NotCovered.ToArray());
+        Assert.Equal(beginsEarlier ? "" : "(2)", await ListAsync(servers, "t"));
+        Assert.Equal("(1,100) (2,22) (3,100) (4,44) (9,99)", await ListAsync(servers, "account"));
+    }
+
+    /// <summary>An open transaction of its primary looks like an ID that the standby has not used yet.</summary>
+    [Fact]
+    public async Task Witness_IsAStandby_ProvesNoStart()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        var witness = new ForkWitness(WalEvidenceLab.Settings(servers.Lab, 2), ProbeExtensions.GenerousTimeout);
+
+        var asStandby = await witness.FindFirstAfterForkAsync([100_000], Cancellation);
+        await servers.SplitAsync(2);
+        var asPrimary = await witness.FindFirstAfterForkAsync([100_000], Cancellation);
+
+        Assert.Null(asStandby);
+        Assert.Equal(100_000u, asPrimary);
+    }
+
     /// <summary>The remaining segment has neither a checkpoint before the fork nor an image of the page.</summary>
     [Fact]
     public async Task Export_BusyServerCrashedAndKeptNoWal_IsComplete()

@@ -1,0 +1,34 @@
+using Primacy.Postgres;
+
+namespace Primacy.Export.Reading;
+
+/// <summary>
+/// The primary on the other side of a fork. It shows which transactions began after the fork, without any earlier WAL.
+/// </summary>
+/// <param name="timeout">Time limit for connecting and for the query.</param>
+internal sealed class ForkWitness(ConnectionSettings primary, TimeSpan timeout)
+{
+    /// <summary>
+    /// The primary regards a transaction that was open at the fork as aborted. An ID that it has committed itself, or
+    /// not used yet, is newer than all of those. A standby has not ended them, so it proves nothing.
+    /// </summary>
+    const string FirstAfterForkSql = """
+        SELECT id FROM ids, CAST(pg_snapshot_xmax(pg_current_snapshot())::text AS int8) AS next,
+                       CAST(next + (id - next)::bit(32)::int4 AS int8) AS whole
+         WHERE NOT pg_is_in_recovery()
+           AND CASE WHEN whole >= next THEN true WHEN whole > 0 THEN pg_xact_status(whole::text::xid8) = 'committed' END
+         ORDER BY whole LIMIT 1
+        """;
+
+    /// <summary>Returns the oldest transaction that wrote nothing before the fork; null if none is proven.</summary>
+    /// <param name="committed">IDs that the other side has committed after the fork, without preparing them.</param>
+    public async Task<uint?> FindFirstAfterForkAsync(IEnumerable<uint> committed, CancellationToken cancellation)
+    {
+        await using var connection = await PostgresConnection.OpenAsync(primary, timeout, cancellation);
+        var ids = $"WITH ids (id) AS (SELECT unnest('{{{string.Join(',', committed)}}}'::int8[]))";
+        return await new RowReader(connection)
+            .ReadAllAsync($"{ids} {FirstAfterForkSql}")
+            .Select(row => (uint?)row.GetInt64(0))
+            .FirstOrDefaultAsync(cancellation);
+    }
+}
