@@ -37,7 +37,7 @@ internal sealed class DivergenceBuilder(
     public (BranchReader Wal, DatabaseReader Reader)? Kept { get; init; }
 
     /// <summary>True if all changes of two sides are known. After a gap, a position may be another row's.</summary>
-    bool IsCompared => sides is [{ IsComplete: true }, { IsComplete: true }] && Fork.Error is null;
+    bool IsCompared => sides is [{ IsComplete: true }, { IsComplete: true }] && Fork.IsKnown;
 
     public async Task<DataDivergence> BuildAsync(CancellationToken cancellation)
     {

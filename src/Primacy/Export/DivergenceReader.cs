@@ -101,13 +101,7 @@ internal sealed class DivergenceReader(
             if (own.Error is { } error)
                 return Unknown(own.Instance.Name, $"{error}.");
             await AttachSavedWalAsync(own, cancellation);
-            return await BuildAsync(
-                [own],
-                null,
-                new FoundFork(fork, null, IsKnown: true, null),
-                directory,
-                cancellation
-            );
+            return await BuildAsync([own], null, new FoundFork(fork, null, null), directory, cancellation);
         }
         catch (Exception e) when (IsServerError(e, cancellation))
         {
@@ -174,8 +168,7 @@ internal sealed class DivergenceReader(
                     new DatabaseReader(timeout, time, Reserved)
                 ),
         };
-        // The timeline histories suffice for the export of one side, but not for the conflicts of two.
-        return WithGap(await builder.BuildAsync(cancellation), sides is [_] && fork.IsKnown ? null : fork.Error);
+        return WithGap(await builder.BuildAsync(cancellation), fork.Error);
 
         ForkWitness? FindWitness(ComparedServer side) =>
             fork is { IsKnown: true, HasDiverged: true }
@@ -216,28 +209,32 @@ internal sealed class DivergenceReader(
     )
     {
         var (one, other) = (reader.One, reader.Other);
-        var presumed = TimelineHistories.FindFork(
-            await one.ReadHistoryAsync(cancellation),
-            await other.ReadHistoryAsync(cancellation)
-        );
-        var comparer = await reader.StartAsync(presumed?.At, cancellation);
+        var presumed = TimelineHistories
+            .FindFork(await one.ReadHistoryAsync(cancellation), await other.ReadHistoryAsync(cancellation))
+            ?.At;
+        var comparer = await reader.StartAsync(presumed, cancellation);
+        // Twins have equal histories. If they were promoted at the start of a segment, it has no common record.
+        if (comparer is { Relation: WalRelation.Apart, One.Start: var start } && IsPromotionOfBoth(start))
+            presumed ??= start;
         var error = reader.Error ?? reader.FindFailure(comparer);
         var position = comparer switch
         {
             // One side has removed all WAL that the other one has, which still shows its own changes.
-            null when presumed is { At: var at } && HasReached(one, at) && HasReached(other, at) => at,
+            null when presumed is { } at && HasReached(one, at) && HasReached(other, at) => at,
             // Records after the fork of the histories are only equal by chance.
-            { To: { } end } when presumed is { At: var at } && end > at => at,
+            { To: { } end } when presumed is { } at && end > at => at,
             { Relation: WalRelation.Same or WalRelation.Forked } => comparer.To,
-            { Relation: WalRelation.Apart } => presumed?.At ?? comparer.From,
+            { Relation: WalRelation.Apart } => presumed ?? comparer.From,
             _ => null,
         };
         if (position is not { } fork)
             return (null, error);
         var differsEarlier = comparer is { Relation: WalRelation.Apart } && comparer.From < fork;
-        var isKnown = error is null || (fork == presumed?.At && !differsEarlier);
-        var hasDiverged = fork == presumed?.At || comparer is { HasForked: true };
-        return (new(fork, comparer?.One.Start, isKnown, error) { HasDiverged = hasDiverged }, error);
+        var doubt = fork == presumed && !differsEarlier ? null : error;
+        var hasDiverged = fork == presumed || comparer is { HasForked: true };
+        return (new(fork, comparer?.One.Start, doubt) { HasDiverged = hasDiverged }, doubt);
+
+        bool IsPromotionOfBoth(Lsn lsn) => one.Promotions.Contains(lsn) && other.Promotions.Contains(lsn);
 
         static bool HasReached(ComparedServer server, Lsn fork) =>
             server.Error is null && server.Info!.FlushedLsn >= fork;
@@ -269,10 +266,11 @@ internal sealed class DivergenceReader(
 
 /// <summary>The last common position of two servers.</summary>
 /// <param name="Available">The start of a segment that both had a moment ago; null if there is none.</param>
-/// <param name="IsKnown">True if their WAL or their timeline histories show the position.</param>
-/// <param name="Error">The reason why their WAL does not show it; null if it does.</param>
-internal sealed record FoundFork(Lsn Position, Lsn? Available, bool IsKnown, string? Error)
+/// <param name="Error">The reason why neither their WAL nor their timeline histories show it; otherwise null.</param>
+internal sealed record FoundFork(Lsn Position, Lsn? Available, string? Error)
 {
+    public bool IsKnown => Error is null;
+
     /// <summary>False if one server may only be behind the other, and then commits the same transactions.</summary>
     public bool HasDiverged { get; init; }
 }

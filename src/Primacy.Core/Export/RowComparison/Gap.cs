@@ -33,7 +33,7 @@ internal enum GapKind
     /// <summary>A server was not read at all.</summary>
     UnreadServer,
 
-    /// <summary>The WAL of the sides does not show their fork.</summary>
+    /// <summary>Neither the WAL nor the timeline histories of the sides show their fork.</summary>
     UnprovenFork,
 
     /// <summary>A part of the WAL since the fork was removed, not recorded or damaged.</summary>

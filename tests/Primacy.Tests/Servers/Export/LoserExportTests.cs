@@ -5,6 +5,7 @@ using Primacy.Export.Writing;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
 using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
 using Primacy.Topology;
@@ -143,6 +144,33 @@ public sealed class LoserExportTests : IDisposable
 
         Assert.Contains(result.NotCovered, gap => gap.Contains("node-2 changed more than", StringComparison.Ordinal));
         Assert.Equal("(1,110) (2,115) (3,110)", await ListAsync(servers, "account"));
+    }
+
+    /// <summary>No server has a record from before the fork. Servers 2 and 3 have equal histories.</summary>
+    [Fact]
+    public async Task Compare_ForkAtTheEndOfARemovedSegment_IsComplete()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 3);
+        await servers.RunAsync(1, "INSERT INTO t VALUES (0)");
+        var end = await servers.QueryAsync(1, "SELECT pg_switch_wal()::text");
+        var hasReplayed = $"SELECT (pg_last_wal_replay_lsn() >= '{end}')::text";
+        int[] standbys = [2, 3];
+        foreach (var standby in standbys)
+            await LabPolling.UntilAsync(async () => await servers.QueryAsync(standby, hasReplayed) == "true");
+        foreach (var standby in standbys)
+            await servers.Lab.PartitionAsync(standby, Cancellation);
+        foreach (var standby in standbys)
+            await servers.Lab.PromoteAsync(standby, Cancellation);
+        foreach (var side in (int[])[1, 2, 3])
+            await servers.RunAsync(side, $"UPDATE t SET x = {side}", "CHECKPOINT");
+
+        foreach (var one in (int[])[1, 2])
+        {
+            var result = await DivergenceReaderTests.ReadAsync(servers, one, 3);
+
+            Assert.Equal([], result.NotCovered);
+            Assert.Equal(1, Assert.Single(result.Tables).Conflicts);
+        }
     }
 
     /// <summary>Row 4 of the long transaction looks like a row of the fork. The kept side has its own.</summary>
