@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Export.RowComparison;
 using Primacy.Losses;
 using Primacy.Topology;
 
@@ -212,6 +213,8 @@ internal static class LossDescription
         if (copies.MayHaveHiddenCopy)
             yield return $"The hook on {loss.Instance} may not write to its directory, and then saves the WAL in "
                 + $"{PlatformAdvice.FallbackCopies} on that host.";
+        if (loss is { IsCountMerged: false, Export.Oversized: { } oversized })
+            yield return DescribeOversized(oversized);
         if (copies.IsFetchRefused)
             yield return DescribeRefusedFetch(loss.Platform.IsPods());
         if (loss is { State: LossState.UnknownEnd, IsCutOff: true })
@@ -219,6 +222,15 @@ internal static class LossDescription
         if (loss.State is LossState.UnknownEnd && !isReverted && (copies.AwaitsHook || loss.UnmergedHolders.Count > 0))
             yield return $"If the disk of {loss.Instance} is lost, dismiss this warning.";
     }
+
+    static string DescribeOversized(OversizedRows rows) =>
+        $"The export lacks {HumanReadable.Count(rows.Count, "row")} with more than "
+        + $"{HumanReadable.Bytes((ulong)rows.Limit)}, "
+        + (
+            rows.MayFitElsewhere
+                ? $"the limit of a row. With more memory, that rises to {HumanReadable.Bytes(OversizedRows.LimitMax)}."
+                : "the limit of a row on any machine. Copy such rows by hand."
+        );
 
     static string HostOf(string? host, bool isReplica) =>
         host is null ? "the host of Primacy"

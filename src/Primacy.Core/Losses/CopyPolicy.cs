@@ -211,6 +211,7 @@ internal static class CopyPolicy
         loss is { Copies.Holders.Count: > 0, Copies.IsReadable: false, Copies.Failure: null, Missing: > 0 }
         && loss.Copies.Exports is [{ Host: null } only]
         && MayLackRows(only)
+        && only.Oversized is not { AreOnlyGap: true, MayFitElsewhere: false }
         && loss.Merges.Sum(merge => merge.Held) >= loss.Missing;
 
     /// <summary>If no transaction is missing, the script of a further database has still to move sequences.</summary>

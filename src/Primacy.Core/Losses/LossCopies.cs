@@ -1,3 +1,4 @@
+using Primacy.Export.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Losses;
@@ -71,6 +72,9 @@ internal sealed record LossExport(string? Host, string Path, long Commits, Equat
     public bool HasAllRows { get; init; }
 
     public bool IsOnReplica { get; init; }
+
+    /// <summary>Null if it lacks none, or is on another host. It is not stored, but read from the export.</summary>
+    public OversizedRows? Oversized { get; init; }
 }
 
 /// <summary>A directory with WAL of a loss.</summary>

@@ -102,7 +102,12 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         && Lineage?.FindFork(loss.Branch.Lineage) > loss.Fork;
 
     public LossExport ToExport() =>
-        new(null, Path, Commits, Gap.Describe(Gaps)) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
+        new(null, Path, Commits, Gap.Describe(Gaps))
+        {
+            Side = Instance.Name,
+            HasAllRows = Databases.Count > 0,
+            Oversized = OversizedRows.Find(Gaps),
+        };
 
     /// <summary>Returns what it shows about the branch of a loss; null for WAL that was not read yet.</summary>
     public LossReading? ToReading(Loss loss) =>

@@ -280,6 +280,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(LossCopies.MayHaveHiddenCopy))]
     private static partial LossCopies ToCopies(StoredLoss stored);
 
+    [MapperIgnoreTarget(nameof(LossExport.Oversized))]
     private static partial LossExport ToExport(StoredLossExport stored);
 
     [MapProperty(nameof(LossReading.Tables), nameof(StoredLossReading.Tables), Use = nameof(NullIfNoTable))]

@@ -23,6 +23,30 @@ public sealed class CopyPolicyTests
         Assert.Equal(replaces, CopyPolicy.Replaces([newer], [older]));
     }
 
+    [Theory]
+    [InlineData(8, false, "8.0 MiB, the limit of a row. With more memory, that rises to 150.0 MiB.", "rescue")]
+    [InlineData(150, false, "150.0 MiB, the limit of a row on any machine. Copy such rows by hand", "recover")]
+    [InlineData(150, true, "150.0 MiB, the limit of a row on any machine.", "rescue")]
+    public void Status_RowTooLarge_NamesTheLimitAndAdvisesOnlyARescueThatCanHelp(
+        int mebibytes,
+        bool hasOtherGap,
+        string limit,
+        string command
+    )
+    {
+        var large = new Gap(GapKind.LargeRows, "a/shop/t", "A row is missing.", 1) { Limit = mebibytes << 20 };
+        var other = new Gap(GapKind.UndecodedRows, "a/shop/u", "A row was not decoded.", 1);
+        var export = Export with { From = new(0x5000), Gaps = hasOtherGap ? [other, large] : [large] };
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)) { Copies = new() { Holders = [new("a")] } }
+            .WithCopies([export])
+            .WithMerges([new("shop", default, Carried: 4, Held: 1, Exported: 5)]);
+
+        var status = Incidents.LossDescription.StatusOf("orders", "key", loss);
+
+        Assert.Contains($"The export lacks 1 row with more than {limit}", status.Detail, StringComparison.Ordinal);
+        Assert.StartsWith($"primacy {command} ", status.Command, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void IsProvenComplete_CutOffExport_NeedsAllCommitsOfAnExactCount()
     {

@@ -6,6 +6,9 @@ namespace Primacy.Export.RowComparison;
 /// <param name="Amount">Grows with what is missing of the subject, such as its rows; 0 if that is not counted.</param>
 internal sealed record Gap(GapKind Kind, string Subject, string Text, long Amount = 0)
 {
+    /// <summary>The size in bytes that the rows of <see cref="GapKind.LargeRows"/> exceed; otherwise null.</summary>
+    public long? Limit { get; init; }
+
     /// <summary>Returns a gap of which only the sentence is known, as in the files of earlier releases.</summary>
     public static Gap Unknown(string text) => new(GapKind.Unknown, "", text);
 

@@ -26,13 +26,17 @@ internal sealed class DecodedTable(
     readonly CatalogRelation _relation = table.Own.Changes.Relation!;
     int _undecoded;
     int _tooLarge;
+    int _withoutRoom;
     bool _lacksKeys;
 
-    public bool HasTooLargeRows => _tooLarge > 0;
+    /// <summary>True if more memory or disk space may give more rows.</summary>
+    public bool LacksRoom => _withoutRoom > 0 || (_tooLarge > 0 && RowBytesMax < OversizedRows.LimitMax);
 
     public Wal.RelationFile File => _relation.File;
 
     string Name => $"{_relation.Schema}.{_relation.Name}";
+
+    long RowBytesMax => Math.Min(RowSource.RowBytesMax, values.BytesMax);
 
     /// <summary>Describes the rows that are held back.</summary>
     public IEnumerable<Gap> FindGaps()
@@ -47,10 +51,21 @@ internal sealed class DecodedTable(
             );
         if (_tooLarge > 0)
             yield return new(
+                GapKind.LargeRows,
+                table.Own.Side.SubjectOf(Name),
+                $"{start} {HumanReadable.Count(_tooLarge, "row")} of {Name} with more than "
+                    + $"{HumanReadable.Bytes((ulong)RowBytesMax)}, the limit of a row.",
+                _tooLarge
+            )
+            {
+                Limit = RowBytesMax,
+            };
+        if (_withoutRoom > 0)
+            yield return new(
                 GapKind.NoRoom,
                 table.Own.Side.SubjectOf(Name),
-                $"{start} {HumanReadable.Count(_tooLarge, "row")} of {Name} for lack of memory or disk space.",
-                _tooLarge
+                $"{start} {HumanReadable.Count(_withoutRoom, "row")} of {Name} for lack of memory or disk space.",
+                _withoutRoom
             );
     }
 
@@ -60,8 +75,12 @@ internal sealed class DecodedTable(
     {
         var (history, old, row, unknown, isComplete) = _decoder.Decode(at, origin);
         var fits = space.TryTake(history?.Transaction ?? -1, Measure(row) + Measure(old?.Values));
-        if (!fits || !isComplete)
-            Hold(history, isTooLarge: !fits || IsTooLarge(values.SplitPresent(table.Own, at)));
+        if (!isComplete && IsTooLarge(values.SplitPresent(table.Own, at)))
+            Hold(history, ref _tooLarge, $"wrote a row of {Name} that is too large for the export");
+        else if (!fits)
+            Hold(history, ref _withoutRoom, $"wrote more to {Name} than the decoder had room for");
+        else if (!isComplete)
+            Hold(history, ref _undecoded, $"changed a row of {Name} that could not be decoded from the saved WAL");
         _lacksKeys |= origin is null && unknown.Exists(column => column.IsKey);
         if (fits || TryShorten(row, old))
             Write(history, old, row, isNew: origin is null);
@@ -113,17 +132,11 @@ internal sealed class DecodedTable(
     bool IsTooLarge(List<ReadOnlyMemory<byte>> stored) =>
         stored
             .Where((value, i) => !value.IsEmpty && table.Rows.Storage[i].Type.Length < 0)
-            .Sum(value => (long)StoredValue.Measure(value.Span)) > Math.Min(RowSource.RowBytesMax, values.BytesMax);
+            .Sum(value => (long)StoredValue.Measure(value.Span)) > RowBytesMax;
 
-    void Hold(RowHistory? history, bool isTooLarge)
+    void Hold(RowHistory? history, ref int count, string reason)
     {
-        if (isTooLarge)
-            _tooLarge++;
-        else
-            _undecoded++;
-        var reason = isTooLarge
-            ? $"wrote more to {Name} than the decoder had room for"
-            : $"changed a row of {Name} that could not be decoded from the saved WAL";
+        count++;
         if (history is { } known)
         {
             writer.Hold(known, reason);

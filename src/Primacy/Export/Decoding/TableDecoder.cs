@@ -135,7 +135,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
         using var table = open;
         open = null;
         gaps.AddRange(table?.FindGaps() ?? []);
-        LacksRoom |= table is { HasTooLargeRows: true };
+        LacksRoom |= table is { LacksRoom: true };
     }
 
     /// <summary>

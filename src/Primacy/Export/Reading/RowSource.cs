@@ -60,10 +60,10 @@ internal sealed class RowSource
 
     /// <summary>
     /// The size of the largest row that is read completely. Its old and new values, and those of the next row, are in
-    /// memory as text, as JSON and for COPY at the same time. The JSON writer takes no more than 166 MB.
+    /// memory as text, as JSON and for COPY at the same time.
     /// </summary>
     public static int RowBytesMax { get; } =
-        (int)Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, 1 << 20, 150 << 20);
+        (int)Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, 1 << 20, OversizedRows.LimitMax);
 
     /// <summary>The quoted name of the table.</summary>
     public string Name { get; }

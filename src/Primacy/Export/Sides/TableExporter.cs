@@ -48,7 +48,10 @@ internal sealed class TableExporter(
                     + $"{RowSource.RowBytesMax >> 20} MiB. Copy from {_own.Side.Name} by ctid: "
                     + $"{string.Join(", ", _tooLarge.Take(NamedRowsMax))}{(_tooLarge.Count > NamedRowsMax ? " and more" : "")}.",
                 _tooLarge.Count
-            );
+            )
+            {
+                Limit = RowSource.RowBytesMax,
+            };
         if (_unknown > 0)
             yield return new(
                 GapKind.UnknownOldValues,

@@ -37,6 +37,7 @@ public sealed class DecodingLimitTests
             "INSERT INTO product SELECT generate_series(100, 199), repeat('wide', 7000)",
             "INSERT INTO product SELECT generate_series(200, 299), repeat('x', 1900)",
             "INSERT INTO orders VALUES ('huge', 1, repeat('x', 3 << 20))",
+            "INSERT INTO orders SELECT 'random', 1, string_agg(md5(n::text), '') FROM generate_series(1, 6000) AS n",
             "INSERT INTO orders VALUES ('after', 3, repeat('y', 9000))"
         );
 
@@ -51,6 +52,11 @@ public sealed class DecodingLimitTests
 
         Terminal.Expect(dryRun, 3, "still missing, because there was no room to decode them");
         Assert.Contains("There was no room for the rows of 1 large transaction.", gaps);
+        Assert.Contains(
+            "1 row of public.orders with more than 128.0 KiB",
+            string.Concat(gaps),
+            StringComparison.Ordinal
+        );
         Assert.InRange(files.Sum(file => file.Length), 0, Space);
         Assert.Equal("(after) (before)", await lab.ListAsync(Kept, Database, "SELECT name FROM orders"));
         Assert.Equal(

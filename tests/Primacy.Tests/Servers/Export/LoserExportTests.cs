@@ -4,6 +4,7 @@ using Primacy.Export.RowComparison;
 using Primacy.Export.Writing;
 using Primacy.Peers;
 using Primacy.Postgres;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Merge;
@@ -290,6 +291,11 @@ public sealed class LoserExportTests : IDisposable
         await MergeAsync(servers, Add);
 
         Assert.Matches(@"lacks 1 row of public\.files .* ctid: \(0,1\)", Assert.Single(result.NotCovered));
+        ExportSummary.Of(result).Write(_directory["rows"]);
+        Assert.Equal(
+            new OversizedRows(1, RowSource.RowBytesMax, AreOnlyGap: true),
+            OversizedRows.Find(ExportSummary.Read(_directory["rows"])!.ListGaps())
+        );
         Assert.Equal("(20)", await ListAsync(servers, "(SELECT id FROM files)"));
         Assert.Equal("(20)", await ListAsync(servers, "t"));
     }
