@@ -5,7 +5,7 @@ namespace Primacy.Wal;
 
 /// <summary>
 /// The logical messages with which a fence by settings marks its start and its end in the server's WAL. A commit
-/// between them has waited for a standby that does not exist, so its client has probably got an error.
+/// between them may have waited for a standby that does not exist, and then its client has got an error.
 /// </summary>
 /// <remarks>
 /// Every copy of that WAL has the marks, and they need neither a clock nor a privilege. They are not transactional, so

@@ -62,7 +62,7 @@ public sealed class FencedCommitTests : IAsyncLifetime
 
         Assert.Equal("(before) (reopened)", await ListOrdersAsync());
         Assert.Equal(3, first.Exit);
-        Assert.Contains("its client probably got an error", first.Text, StringComparison.Ordinal);
+        Assert.Contains("its client may have seen a success or an error", first.Text, StringComparison.Ordinal);
         Assert.Matches($@"(?s)unrelated {lamp} \d+ at .*skip {lamp} \d+ at ", await _lab.DraftAsync(Shop));
 
         await _lab.MergeAsync(Shop, options: $"--skip {lamp}");

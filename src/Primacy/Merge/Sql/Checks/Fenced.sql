@@ -1,5 +1,6 @@
 -- A client that overrides a fence still commits there, and then waits until Primacy ends its session. It gets an error,
--- and may have reported a failure or tried again on the current primary. So only a person can let such work in.
+-- and may have tried again on the current primary. But one that does not wait, or cancels the wait, sees a success. The
+-- WAL does not show which, so only a person can let such work in.
 
 -- The transactions that were committed after a fence had marked the WAL (FenceMessage), or that a guard has marked
 -- as waiting (WaitMessage). Empty up to release 0.8.
@@ -12,14 +13,14 @@ CREATE PROCEDURE hold_fenced() LANGUAGE sql AS $$
          WHERE id NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'unrelated')),
     held AS (
         INSERT INTO merge_held
-        SELECT DISTINCT g, 'committed after the fence or while the guard made it wait, so its client probably got an '
-                           'error; skip it, or apply it by answering the question about the fence', 'fenced'
+        SELECT DISTINCT g, 'committed after the fence or while the guard made it wait, so its client may have seen a '
+                           'success or an error; apply it by answering the question about the fence, or skip it', 'fenced'
           FROM open ON CONFLICT DO NOTHING RETURNING g)
     INSERT INTO merge_doubts (subject, question, example, groups, is_cause, labels, lines, shown)
     SELECT 'fenced',
-           'Clients committed on the old primary after Primacy had fenced it or made its commits wait, and probably '
-           'got an error. They may have given up, or done the same work again on the current primary. Is this work '
-           'still wanted?',
+           'Clients committed on the old primary after Primacy had fenced it or made its commits wait. Primacy '
+           'cannot tell whether they saw a success or an error. After an error, they may have given up, or done the '
+           'same work again on the current primary. Is this work still wanted?',
            '', groups, true,
            ARRAY['Yes, and it was not done again: apply all of it',
                  format('No, skip transaction %s', array_to_string(ids[:3], ', '))],
