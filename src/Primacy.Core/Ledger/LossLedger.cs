@@ -76,7 +76,10 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
         // A person has accepted only what was known at that time.
         var hasGrown = loss.HasMoreCommitsThan(before) || loss.Bytes > before.Bytes;
-        var isUndone = loss.UndoneDismissals > before.UndoneDismissals || loss.Merges.Count < before.Merges.Count;
+        var isUndone =
+            loss.UndoneDismissals > before.UndoneDismissals
+            || loss.Merges.Count < before.Merges.Count
+            || (before.IsCountMerged && !loss.IsCountMerged);
         var staysClosed =
             IsRestored(loss)
             || loss.IsMerged
