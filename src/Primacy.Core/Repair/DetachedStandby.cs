@@ -49,7 +49,7 @@ internal sealed record DetachedStandby(Member Member, ManagerReport Router, Repo
     /// <summary>Checks whether a standby has been detached for long enough, and was not attached recently.</summary>
     public static bool IsDue(ServerRepair server, RepairTarget primary, DateTimeOffset now)
     {
-        if (!((now - server.DetachedSince)?.Duration() >= Delay))
+        if (((now - server.DetachedSince)?.Duration()).MayBeBelow(Delay))
             return false;
         // A change of the primary detaches all standbys.
         if (server.Last(RepairAction.AttachStandby) is not { } last || last.Result.Effect.Keep != primary)

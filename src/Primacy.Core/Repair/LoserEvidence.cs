@@ -63,7 +63,7 @@ internal sealed class LoserEvidence(
         || Incumbent.FindRouters(view).Any(router => router.CanBeMoved || view.IsNamedPrimary(router, keep.Instance));
 
     /// <summary>True if the loser is not the predecessor of the primary to keep.</summary>
-    bool IsNew => !(view[loser]?.KnownTimeline < view[keep.Instance]?.KnownTimeline);
+    bool IsNew => (view[loser]?.KnownTimeline?.Value).MayBeAtLeast(view[keep.Instance]?.KnownTimeline?.Value);
 
     bool IsFenced => view[loser]?.State is { IsFenced: true };
 

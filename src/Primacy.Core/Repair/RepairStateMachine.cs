@@ -431,7 +431,7 @@ internal sealed partial class RepairStateMachine
 
     static bool IsOverridden(ServerRepair server) =>
         server.Last(RepairAction.Hold) is { Status: EffectStatus.Overridden } hold
-        && !(server.Last(RepairAction.Tighten)?.EndedAt >= hold.EndedAt);
+        && (server.Last(RepairAction.Tighten)?.EndedAt).MayBeBelow(hold.EndedAt);
 
     /// <summary>No export catches up with a leak, so the last one has to do for stopping that server.</summary>
     Objection? FindMissingRows(Member member)

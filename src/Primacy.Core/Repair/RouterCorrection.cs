@@ -63,7 +63,7 @@ internal static class RouterCorrection
     static bool HasRival(ClusterView view, Member primary) =>
         view.PossiblyWritablePrimaries.Any(former =>
             former.IsShuttingDown
-            || !(former.KnownTimeline < primary.KnownTimeline)
+            || (former.KnownTimeline?.Value).MayBeAtLeast(primary.KnownTimeline?.Value)
             || former.LastKnown!.SeenAt > primary.LastKnown!.RoleSince
             || PrimaryUnreachable.IsHeardAfter(view, former.LastKnown.SeenAt)
         );

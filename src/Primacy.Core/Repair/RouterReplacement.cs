@@ -111,7 +111,7 @@ internal sealed record RouterReplacement(RepairTarget? Primary = null)
     /// <summary>Returns the pods to delete, with reasons. Only an inspection that has just ended counts.</summary>
     public IEnumerable<(string Pod, string Reason)> FindDue(ClusterView view, PodStates pods, DateTimeOffset now) =>
         from suspect in Suspects
-        where InspectedAt == now && !((now - ReplacedAt)?.Duration() < Pause)
+        where InspectedAt == now && ((now - ReplacedAt)?.Duration()).MayBeAtLeast(Pause)
         join pod in pods.Routers on suspect.Pod equals pod.Name
         let fault = FindFault(suspect, pod, FindReport(view, pod), now)
         where fault is not null
