@@ -9,6 +9,12 @@ namespace Primacy.Analysis;
 /// </summary>
 internal static class PlatformAdvice
 {
+    /// <summary>The place in which the rewind hook saves its copies.</summary>
+    public const string RescueDirectory = "DIR.rescue beside the data directory DIR";
+
+    /// <summary>The command that changes the shared settings of Patroni on hosts.</summary>
+    public const string EditPatroni = "patronictl edit-config";
+
     /// <summary>The copies of a rewind hook that cannot use its own directory.</summary>
     public const string FallbackCopies = "/var/tmp/rescue-*";
 
@@ -52,7 +58,7 @@ internal static class PlatformAdvice
     public static string FindWal(ClusterPlatform platform, string writer) =>
         platform.IsPods()
             ? $"Look for archived WAL of {writer}"
-            : $"Look for archived WAL, and for DIR.rescue beside the data directory DIR and {FallbackCopies} on {writer}";
+            : $"Look for archived WAL, and for {RescueDirectory} and {FallbackCopies} on {writer}";
 
     /// <summary>Warns against the command that replaces the data of a member without running its hook.</summary>
     public static string KeepData(ClusterPlatform platform, InstanceId member) =>

@@ -247,8 +247,8 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         if (facts.Hooks.Where(one => one.IsUnwritable).Select(one => one.Instance).ToArray() is [_, ..] members)
             yield return new(
                 "hook",
-                $"The rewind hook on {HumanReadable.List(members)} may not write to DIR.rescue beside the data "
-                    + "directory DIR, so it may not keep lost commits. Let the server's user write there.",
+                $"The rewind hook on {HumanReadable.List(members)} may not write to {PlatformAdvice.RescueDirectory}, "
+                    + "so it may not keep lost commits. Let the server's user write there.",
                 HookDelay,
                 facts.Readiness!.At
             );
@@ -263,7 +263,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         select new ProtectionGap(
             "hook",
             "Patroni's shared settings let it replace the data of an old primary before the rewind hook has saved "
-                + "its commits. Run: patronictl edit-config "
+                + $"its commits. Run: {PlatformAdvice.EditPatroni} "
                 + string.Join(' ', corrections.Select(one => $"-s postgresql.{one}")),
             HookDelay,
             View.At
