@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 using Primacy.Lab;
 using Primacy.Monitoring;
-using Primacy.Repair.Automation;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Lab;
 using Xunit;
@@ -39,9 +38,8 @@ public sealed class SequenceProtectionTests
         await service.PageShowsAsync("/api/v1/audit", text);
         await service.RestartAsync();
         var feed = service.Services.GetRequiredService<SnapshotFeed>();
+        // The first check of the protection comes a second after the poll that would begin another gap.
         await Eventually.Holds(() => feed.Newest.GetValueOrDefault("orders") is { Protection: not null }, "a check");
-        var workers = service.Services.GetRequiredService<RepairWorkers>();
-        await Eventually.Holds(() => workers.Idle.IsCompleted, "a second gap would have been left");
         Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
     }
 

@@ -77,7 +77,7 @@ public sealed class UpdateTests
         await Eventually.Holds(() => harness.Records.Any(one => one.IsDelivered is true), "the warning is sent");
         harness.Append(TestIncidents.ResolvedEvent(TestIncidents.Resolved(page)));
 
-        await Eventually.Holds(() => hook.Bodies.Count() == 2, "the resolution is sent");
+        await Eventually.Holds(() => hook.Bodies.Count == 2, "the resolution is sent");
         Assert.Equal(["firing warning", "resolved warning"], hook.Bodies.Select(Describe));
     }
 
