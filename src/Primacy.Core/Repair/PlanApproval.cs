@@ -18,14 +18,14 @@ internal sealed record PlanApproval(string Cluster, string Hash, string? Keep, s
     public int EarlierVetoes { get; init; }
 
     /// <summary>Returns the approval of the plan that an effect starts.</summary>
-    public static PlanApproval Of(RepairEffect effect, RepairPlan plan) =>
+    public static PlanApproval Of(RepairEffect effect, RepairPlan plan, string hash) =>
         effect.Repeats is { } earlier
             ? earlier with
             {
-                Hash = plan.ComputeHash(),
+                Hash = hash,
                 Attempt = earlier.Attempt + 1,
             }
-            : new(plan.Case.Loser.Cluster, plan.ComputeHash(), null, plan.Case.Decision, RepairRun.Automation)
+            : new(plan.Case.Loser.Cluster, hash, null, plan.Case.Decision, RepairRun.Automation)
             {
                 AutomaticAction = effect.Action,
             };

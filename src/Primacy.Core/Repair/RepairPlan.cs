@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
 using Primacy.Analysis;
 
 namespace Primacy.Repair;
@@ -7,9 +5,6 @@ namespace Primacy.Repair;
 /// <summary>The steps that end a split. A plan is data; creating it has no side effects.</summary>
 internal sealed record RepairPlan
 {
-    /// <summary>The prefix of SHA-256: short enough to compare by eye, long enough to avoid collisions.</summary>
-    const int HashBytes = 8;
-
     public required RepairCase Case { get; init; }
 
     /// <summary>Manual work before the steps, as sentences; null if there is none.</summary>
@@ -45,10 +40,6 @@ internal sealed record RepairPlan
     /// that change on their own, such as WAL positions.
     /// </summary>
     public required EquatableArray<string> Basis { get; init; }
-
-    /// <summary>Computes the hash by which it is approved, which changes with its <see cref="Basis"/>.</summary>
-    public string ComputeHash() =>
-        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', Basis))), 0, HashBytes);
 
     /// <summary>Restates the manual work for a loser whose rows are saved.</summary>
     public RepairPlan AfterSaving()

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -16,10 +18,17 @@ internal sealed record RepairStatus(
     RepairRun? Run
 )
 {
+    /// <summary>The prefix of SHA-256: short enough to compare by eye, long enough to avoid collisions.</summary>
+    const int HashBytes = 8;
+
     public RepairPlan? Plan => (Proposal as PlanResult.Ready)?.Plan;
 
     /// <summary>The hash by which the plan is approved; null without a plan.</summary>
-    public string? Hash => Plan?.ComputeHash();
+    public string? Hash => Plan is { } plan ? HashOf(plan) : null;
+
+    /// <summary>Computes the hash by which a plan is approved. It changes with the facts of the plan.</summary>
+    public static string HashOf(RepairPlan plan) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', plan.Basis))), 0, HashBytes);
 }
 
 /// <summary>

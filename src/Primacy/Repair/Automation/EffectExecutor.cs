@@ -49,7 +49,8 @@ internal sealed partial class EffectExecutor(
         var (server, view) = (effect.Server, snapshot.View);
         if (effect.Plan is { } plan)
         {
-            var isStarted = repairs.Start(plan, PlanApproval.Of(effect, plan)) is OperationResult<RepairRun>.Succeeded;
+            var approval = PlanApproval.Of(effect, plan, RepairStatus.HashOf(plan));
+            var isStarted = repairs.Start(plan, approval) is OperationResult<RepairRun>.Succeeded;
             return new(effect, isStarted ? EffectStatus.Done : EffectStatus.Failed);
         }
         return (effect.Action, effect.Keep, tools.Sequences) switch

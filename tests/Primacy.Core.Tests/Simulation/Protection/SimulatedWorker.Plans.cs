@@ -43,7 +43,7 @@ sealed partial class SimulatedWorker
             )
                 is RepairCaseResult.Open open
             && Planner.Plan(open.Case, actions) is PlanResult.Ready { Plan: var plan }
-            && Start(plan, new(Cluster.Name, plan.ComputeHash(), keep.Name, "a test", Operator));
+            && Start(plan, new(Cluster.Name, Hash: "", keep.Name, "a test", Operator));
     }
 
     public PlanGuard GuardOf(PlanRun run) =>

@@ -208,7 +208,7 @@ sealed partial class SimulatedWorker : IWatchObserver
         switch (effect)
         {
             case { Plan: { } plan }:
-                return Start(plan, PlanApproval.Of(effect, plan)) ? EffectStatus.Done : EffectStatus.Failed;
+                return Start(plan, PlanApproval.Of(effect, plan, hash: "")) ? EffectStatus.Done : EffectStatus.Failed;
             case { Action: RepairAction.UrgentFence or RepairAction.Fence, Keep: { } keep }:
                 return Fence(server, Cluster[keep.Instance]);
             case { Action: RepairAction.MoveRouter, Keep: { } keep }:
