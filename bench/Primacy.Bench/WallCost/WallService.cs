@@ -70,6 +70,7 @@ internal sealed class WallService : IAsyncDisposable
         builder.Services.AddSingleton<SnapshotFeed>();
         builder.Services.AddMetrics();
         WebServices.Add(builder.Services);
+        builder.Services.AddSingleton<Primacy.Losses.FindSavingPolicy>(_ => new(false, false, false, false));
         var app = builder.Build();
         WebEndpoints.Guard(app);
         WebEndpoints.Map(app);

@@ -236,7 +236,6 @@ public sealed class PlanEndpointTests : IAsyncLifetime
             {
                 _time.Advance(TimeSpan.FromMilliseconds(100));
                 _server.Feed.Publish(SplitSnapshots.At(_time.GetUtcNow()));
-                _server.StepRepairs();
                 run = (await _server.AsAnna(HttpMethod.Get, Repair)).Json;
                 return run.Text("state") != "running";
             },

@@ -91,7 +91,6 @@ public sealed partial class PlanPageTests : IAsyncLifetime
             {
                 _time.Advance(TimeSpan.FromMilliseconds(100));
                 _server.Feed.Publish(SplitSnapshots.At(_time.GetUtcNow()));
-                _server.StepRepairs();
                 return _server.Repairs.GetLatestRun("orders") is { State: RepairRunState.Stopped };
             },
             "the run has ended"

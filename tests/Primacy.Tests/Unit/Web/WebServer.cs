@@ -29,6 +29,8 @@ sealed class WebServer : IAsyncDisposable
     public const string ReaderToken = "0123456789-bert-reads";
 
     readonly WebApplication _app;
+    readonly PeriodicTimer _planTimer = new(TimeSpan.FromMilliseconds(20));
+    Task _plans = Task.CompletedTask;
     readonly TemporaryDirectory _directory;
     readonly SqliteJournal _journal;
 
@@ -150,6 +152,7 @@ sealed class WebServer : IAsyncDisposable
         );
         WebServices.Add(builder.Services);
         builder.Services.AddSingleton<DeliveryCheck>((_, _) => true);
+        builder.Services.AddSingleton<Primacy.Losses.FindSavingPolicy>(_ => new(false, false, false, false));
         var app = builder.Build();
         WebEndpoints.Guard(app);
         WebEndpoints.Map(app);
@@ -157,17 +160,31 @@ sealed class WebServer : IAsyncDisposable
         await app.StartAsync();
         server = new WebServer(app, directory, journal);
         server.Watched.AddRange(watched.Select(name => new ClusterOptions { Name = name, Instances = [] }));
+        server._plans = server.RunPlansAsync();
         return server;
     }
 
-    /// <summary>Lets the workers of repairs take a step, as the service's loop would.</summary>
-    public void StepRepairs() => _app.Services.GetRequiredService<RepairWorkers>().Step(CancellationToken.None);
+    /// <summary>Carries out approved plans. The service's own loop would wait for a fake clock.</summary>
+    async Task RunPlansAsync()
+    {
+        var (log, workers) = (
+            _app.Services.GetRequiredService<RepairLog>(),
+            _app.Services.GetRequiredService<RepairWorkers>()
+        );
+        while (await _planTimer.WaitForNextTickAsync())
+        {
+            if (log.Running.Any())
+                workers.Step(CancellationToken.None);
+        }
+    }
 
     /// <summary>Stops like a process that exits: open connections break.</summary>
     public Task Stop() => _app.StopAsync();
 
     public async ValueTask DisposeAsync()
     {
+        _planTimer.Dispose();
+        await _plans;
         Client.Dispose();
         await _app.DisposeAsync();
         _journal.Dispose();
