@@ -76,15 +76,17 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
             : period;
 
     /// <summary>
-    /// A primary that Primacy cannot reach may serve the clients, unless their address fails: its commits are then
-    /// those of others, on its side of a partition. A commit that waits is in the WAL.
+    /// Checks whether the commits of clients explain an alert that began before the last of them. A primary that
+    /// Primacy cannot reach may serve clients, and a commit that waits is in the WAL. But the commits beside a failing
+    /// address are those of other clients.
     /// </summary>
     static bool Includes(Period measured, Period alert, Incident outage) =>
         measured.Overlaps(alert)
         && alert.Until <= measured.Until + Delay
         && (
-            (outage.Code is VerdictCode.NoPrimary && !outage.Verdict.Has(CauseCode.AddressFails))
-            || alert.From >= measured.From - Delay
+            outage.Verdict.Has(CauseCode.AddressFails)
+                ? alert.From >= measured.From
+                : outage.Code is VerdictCode.NoPrimary || alert.From >= measured.From - Delay
         );
 
     static WriteOutage OfFailover(Incident failover, IncidentGroup group, EventObservations observed)

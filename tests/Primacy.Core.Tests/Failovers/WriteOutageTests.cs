@@ -49,6 +49,19 @@ public sealed class WriteOutageTests
     }
 
     [Fact]
+    public void AddressThatFailsShortlyBeforeTheLastCommit_CountsFromItsFailure()
+    {
+        var alert = Of(VerdictCode.WritesBlocked, 120, 131);
+        alert = alert with { Verdict = alert.Verdict with { Causes = [new(CauseCode.AddressFails)] } };
+        var failover = Of(VerdictCode.Failover, 129, 130);
+        failover = failover with { Verdict = failover.Verdict with { Primaries = [new("db2")] } };
+
+        var outage = WriteOutage.Of(new([alert, failover], []), Observed(129, 131), At(1000))!;
+
+        Assert.Equal((11, OutageBound.AtLeast), ((int)outage.Length.TotalSeconds, outage.Bound));
+    }
+
+    [Fact]
     public void AddressThatFailsNowAndThen_AddsNoTimeInWhichItWorked()
     {
         var alert = Of(VerdictCode.WritesBlocked, 140, 200) with { PausedFor = TimeSpan.FromSeconds(45) };
