@@ -162,7 +162,7 @@ public sealed partial class MuteCommandTests : IAsyncLifetime
         Assert.Equal(1, none.Exit);
         Assert.StartsWith("primacy: This action requires a login", none.Error, StringComparison.Ordinal);
         Assert.Equal(1, missing.Exit);
-        Assert.Contains(_directory["none"], missing.Error, StringComparison.Ordinal);
+        Assert.Contains(_directory["…"], missing.Error, StringComparison.Ordinal);
         _server.Access = Primacy.Web.Access.AccessOptions.None;
         Assert.StartsWith("primacy: Changes are disabled", (await Call(Silence)).Error, StringComparison.Ordinal);
     }

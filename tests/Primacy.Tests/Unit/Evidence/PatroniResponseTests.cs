@@ -302,7 +302,7 @@ public sealed class PatroniResponseTests
 
         Assert.Equal("me:s3cret", Assert.Single((await client.GetReportAsync(Cancellation)).Members).Name);
         File.Delete(directory["pw"]);
-        Assert.Contains(directory["pw"], (await client.GetReportAsync(Cancellation)).Error, StringComparison.Ordinal);
+        Assert.Contains(directory["…"], (await client.GetReportAsync(Cancellation)).Error, StringComparison.Ordinal);
     }
 
     [Fact]
