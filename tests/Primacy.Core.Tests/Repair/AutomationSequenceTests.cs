@@ -180,7 +180,7 @@ public sealed class AutomationSequenceTests
         // The polls may show the promotion later than the waiting session does.
         Assert.Empty(Poll(Outage, 5));
 
-        Assert.Equal([LeaveGap], Poll(Outage.With(Primary("b", 4, 0x5100)), 1));
+        Assert.Equal([LeaveGap], Poll(Outage.With(Both.Members[1]), 1));
         Assert.Same(_gap, Assert.Single(_state.Pending).Gap);
     }
 

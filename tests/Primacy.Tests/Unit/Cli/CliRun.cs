@@ -12,13 +12,16 @@ sealed record CliRun(int Exit, string Out, string Error)
 {
     static readonly AsyncLocal<ClusterSnapshot[]> Snapshots = new();
 
+    /// <summary>The only file that the fake environment has; null if it has none.</summary>
+    public static AsyncLocal<string?> VisibleFile { get; } = new();
+
     // Commands share static options, which keep a list of all their commands. So each further command line takes
     // longer to create, and is never freed.
     static readonly RootCommand LabRoot = LabCommand.CreateRoot();
     static readonly RootCommand Root = CommandLine.Create(
         new CliServices
         {
-            Environment = TestEnvironment.Nothing,
+            Environment = TestEnvironment.Nothing with { FileExists = path => path == VisibleFile.Value },
             Time = TimeProvider.System,
             Watch = (source, _) => Task.FromResult(source.Load() is LoadedConfiguration.Valid ? 0 : 1),
             Check = (cluster, _, _) => Task.FromResult(Snapshots.Value!.Single(one => one.Cluster == cluster.Name)),

@@ -36,6 +36,8 @@ public sealed class SecretAsFileNameTests : IDisposable
     public async Task ConfigCheck_ReportsTheSetting_WithoutItsValue(string text)
     {
         const string Web = "tls_server_config: { cert_file: p.yaml, key_file: SECRET }";
+        // It stands in for the certificate of a missing key.
+        CliRun.VisibleFile.Value = _files["p.yaml"];
         foreach (var secret in Secrets)
         {
             await File.WriteAllTextAsync(_files["p.yaml"], Plant(text, secret), Cancellation);
