@@ -38,7 +38,7 @@ public sealed class ConfigCommandTests
         var run = await CliRun.Of(["config", "check", "--dir", place.Path, staging["source"]]);
 
         Assert.Equal((0, 1), (run.Exit, (await CliRun.Of(["config", "check", staging["source"]])).Exit));
-        Assert.Contains(place["a.password"], run.Error, StringComparison.Ordinal);
+        Assert.Contains(place["…"], run.Error, StringComparison.Ordinal);
     }
 
     [Fact]
