@@ -94,13 +94,13 @@ public sealed class KubernetesConnectionTests(ControlPlaneFixture kube)
     }
 
     [Fact]
-    public void A_missing_kubeconfig_is_named_in_the_error()
+    public void A_missing_kubeconfig_is_reported_without_its_name()
     {
         var fault = Assert.Throws<KubernetesAccessException>(() =>
             KubernetesConnection.Open(new KubernetesOptions { Kubeconfig = "/nowhere/kubeconfig" })
         );
 
-        Assert.Contains("/nowhere/kubeconfig", fault.Message, StringComparison.Ordinal);
+        Assert.Equal("Cannot use the kubeconfig /…: the file /… does not exist", fault.Message);
     }
 
     [Fact]
