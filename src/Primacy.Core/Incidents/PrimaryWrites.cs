@@ -19,8 +19,8 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
     /// <summary>The time at which the first write was seen while an address fails; null without one.</summary>
     public DateTimeOffset? WitnessedAt { get; init; }
 
-    /// <summary>The poolers that make Primacy wait, with the last time at which they ran a transaction.</summary>
-    EquatableArray<(string Host, DateTimeOffset At)> ActiveHosts { get; init; }
+    /// <summary>The poolers that make Primacy wait, and have lately run a transaction.</summary>
+    public EquatableArray<ActiveHost> ActiveHosts { get; init; }
 
     public static PrimaryWrites? Update(PrimaryWrites? known, ClusterView view)
     {
@@ -42,7 +42,7 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
             ActiveHosts =
             [
                 .. ListActivePoolers(view, primary)
-                    .Select(host => (Host: host, At: at))
+                    .Select(host => new ActiveHost(host, at))
                     .UnionBy(known.ActiveHosts.Where(one => at - one.At < Delays.Address), one => one.Host),
             ],
             WitnessedAt =
@@ -57,7 +57,7 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
         {
             WrittenAfter = WrittenAfter + step,
             WitnessedAt = WitnessedAt + step,
-            ActiveHosts = [.. ActiveHosts.Select(one => (one.Host, one.At + step))],
+            ActiveHosts = [.. ActiveHosts.Select(one => one with { At = one.At + step })],
         };
 
     /// <summary>Limits the finding about a failing address to what both witnesses show.</summary>
@@ -132,3 +132,6 @@ internal sealed record PrimaryWrites(InstanceId Instance, long Count, DateTimeOf
         Array.Exists(AddressStatus.OfAll(view), one => one.State is AddressState.Works)
         || AddressFaults.FindBroken(view).Count(one => !AddressFaults.IsPgpool(view, one)) > 1;
 }
+
+/// <summary>The host of a pooler, and the last time at which it had a running transaction on the primary.</summary>
+internal sealed record ActiveHost(string Host, DateTimeOffset At);

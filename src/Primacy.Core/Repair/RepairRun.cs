@@ -154,6 +154,7 @@ internal sealed record RepairRun
         };
 }
 
+/// <summary>The states of a run. All but the first are final.</summary>
 internal enum RepairRunState
 {
     Running,
@@ -194,6 +195,7 @@ internal sealed record RepairRunStep(string Slug, string? Method, string Action)
     public static RepairRunStep FromPlan(PlanStep step) => new(step.Slug, step.Method, step.Action);
 }
 
+/// <summary>The states of a step of a run.</summary>
 internal enum RepairStepState
 {
     Waiting,
