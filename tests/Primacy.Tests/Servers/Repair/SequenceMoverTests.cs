@@ -124,7 +124,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         const string Omitted =
             "Did not move shop.public.ranged_id_seq, shop.public.nested_id_seq on node-2: "
             + "a partition for later numbers may be missing.";
-        Assert.Equal($"Moved 14 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
+        Assert.Equal($"Moved 16 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
         Assert.Equal(Omitted, second);
         foreach (var (name, next, _) in Expected)
             Assert.Equal((name, next), (name, await NextAsync(name)));
