@@ -105,7 +105,7 @@ public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<Share
         var empty = await probe.ObserveFailureAsync();
 
         Assert.Equal(ProbeFailure.Configuration, missing.Failure);
-        Assert.Contains(passFile, missing.Detail, StringComparison.Ordinal);
+        Assert.Contains(directory["…"], missing.Detail, StringComparison.Ordinal);
         Assert.Equal(ProbeFailure.Authentication, empty.Failure);
         Assert.Equal("the server requires a password, but none is configured", empty.Detail);
     }
