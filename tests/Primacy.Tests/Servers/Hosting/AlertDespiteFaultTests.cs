@@ -9,6 +9,7 @@ using Primacy.Hosting;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
+using Primacy.Repair.Automation;
 using Primacy.Saving;
 using Primacy.Saving.Copies;
 using Primacy.Storage;
@@ -55,7 +56,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
     [InlineData(typeof(DiscoveryService))]
     [InlineData(typeof(SavingWorker))]
     [InlineData(typeof(StoreUpkeep))]
-    [InlineData(typeof(RepairService))]
+    [InlineData(typeof(RepairWorkers))]
     [InlineData(typeof(SystemdStatus))]
     public async Task Component_Throws_IsRestartedAndAlertArrives(Type component)
     {
