@@ -133,7 +133,10 @@ public sealed class EmailTests : IAsyncLifetime
         using var server = await MailServer.StartAsync("startTls");
         var file = _directory["password"];
         var options = Options(server) with { Password = ReceiverSecret.InFile(file) };
-        Assert.Contains(file, Why(await SendAsync(options, TestIncidents.FiredEvent(TestIncidents.Firing("orders")))));
+        var missing = Why(await SendAsync(options, TestIncidents.FiredEvent(TestIncidents.Firing("orders"))));
+        // The name of a missing file may be the password itself.
+        Assert.Contains(_directory["…"], missing, StringComparison.Ordinal);
+        Assert.DoesNotContain(file, missing, StringComparison.Ordinal);
 
         await File.WriteAllTextAsync(file, $"{MailServer.Password}\n", TestContext.Current.CancellationToken);
         Assert.Equal(
