@@ -13,6 +13,9 @@ internal sealed record GuardReading(TimeSpan At, ServerRole Role, string Standby
     /// <summary>True if that statement reports a primary on a later timeline that is not fenced.</summary>
     public bool IsSuccessorSeenByService { get; init; }
 
+    /// <summary>True if that statement reports that the service has tried every member, and found none.</summary>
+    public bool IsClearedByService { get; init; }
+
     /// <summary>The connected servers that replay this one's WAL: no recorder, backup or subscriber.</summary>
     public EquatableArray<ConnectedStandby> Standbys { get; init; }
 

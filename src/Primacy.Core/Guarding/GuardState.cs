@@ -59,6 +59,9 @@ internal sealed record GuardState
     /// <summary>The service's reports of a successor.</summary>
     Voice? Notice { get; init; }
 
+    /// <summary>The service's reports that there is none.</summary>
+    Voice? Clearance { get; init; }
+
     /// <inheritdoc cref="GuardSituation.IsSplitAccepted"/>
     bool IsSplitAccepted { get; init; }
 
@@ -104,6 +107,7 @@ internal sealed record GuardState
             Start = Last is null ? now : Start,
             RepliedAt = hasReplied ? now : RepliedAt,
             Notice = Voice.After(Notice, reading.IsSuccessorSeenByService ? now - reading.ServiceAge : null),
+            Clearance = Voice.After(Clearance, reading.IsClearedByService ? now - reading.ServiceAge : null),
             Standby = Voice.After(
                 Standby,
                 hasReplied ? now : reading.Members.Where(one => Follows(one, reading)).Max(one => one.At)
@@ -156,6 +160,9 @@ internal sealed record GuardState
             (GuardCause.Witness, Witness),
         ];
         voices = Array.FindAll(voices, one => now - one.Voice?.Latest < Silence);
+        // A service that has just started probes this server before it knows the other members.
+        Voice?[] informed = [Standby, IsSplitAccepted ? Service : Clearance, Witness];
+        var areRolesKnown = recent.Length == members.Length && recent.All(member => member.IsRoleKnown);
         return new(reading.Role, reading.Restraint)
         {
             Voice =
@@ -163,10 +170,9 @@ internal sealed record GuardState
                     ? GuardCause.Lock
                     : voices.Select(one => (GuardCause?)one.Cause).FirstOrDefault(),
             HasReply = RepliedAt == now,
-            IsVoiceConfirmed = voices.Any(one =>
-                one.Voice!.Length >= Confirmation
-                || (recent.Length == members.Length && recent.All(member => member.IsRoleKnown))
-            ),
+            IsVoiceConfirmed = areRolesKnown
+                ? voices is not []
+                : informed.Any(one => now - one?.Latest < Silence && one!.Length >= Confirmation),
             // A firewall that rejects packets makes a member seem down. Its connection would have ended then.
             IsMemberSilent =
                 recent.Length < members.Length || (members is not [] && ListMembers(reading).Any(one => one.IsBehind)),

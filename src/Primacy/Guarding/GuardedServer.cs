@@ -34,7 +34,9 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
                bool_or(backend_xid IS NOT NULL AND {SessionQueries.IsApplication}),
                bool_or({SessionQueries.IsApplication}),
                bool_or(query = $${SessionQueries.SuccessorNotice}$$ AND query_start > now() - interval '2 s'
-                       AND {SessionQueries.IsPrivileged})
+                       AND {SessionQueries.IsPrivileged}),
+               bool_or(strpos(left(query, 64), '{SessionQueries.Clearance}') > 0 AND NOT {SessionQueries.IsGuard}
+                       AND query_start > now() - interval '2 s')
           FROM pg_stat_get_activity(NULL) LEFT JOIN pg_stat_get_wal_senders() USING (pid)
         """;
 
@@ -122,6 +124,7 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
                 : null,
             Standbys = [.. Split(row[5], '\n').Select(line => line.Split('\t')).Select(ToStandby)],
             IsSuccessorSeenByService = row[9] is "t",
+            IsClearedByService = row[10] is "t",
             HasWriters = row[7] is "t",
         };
         EquatableArray<uint> waiting =

@@ -18,6 +18,7 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     ];
     Task[] _polling = [];
     volatile ClusterView? _view;
+    volatile bool _isStarting = true;
 
     /// <summary>Completes when a further primary becomes unreachable.</summary>
     volatile TaskCompletionSource _nextCutOff = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -44,10 +45,12 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     }
 
     /// <summary>Passes on the members' newest answers, which decide whether a login could do harm.</summary>
-    public void Follow(ClusterView view)
+    /// <param name="isStarting">True while a member has not had the time to answer.</param>
+    public void Follow(ClusterView view, bool isStarting)
     {
         var isCutOff = _addresses.Length > 0 && view.UnreachablePrimaries.Count > _view?.UnreachablePrimaries.Count;
         _view = view;
+        _isStarting = isStarting;
         if (!isCutOff)
             return;
         var awaited = _nextCutOff;
@@ -125,7 +128,7 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     bool IsOnlyReachedByAddress(ReachedServer server) =>
         !server.IsInRecovery
         && _view is { Unreachable.Count: > 0 } view
-        && !(server.IsFenced && view.Members.Any(one => MayHaveReplaced(one, server, view.At)))
+        && !(server.IsFenced && (_isStarting || view.Members.Any(one => MayHaveReplaced(one, server, view.At))))
         && !view.Members.Any(one => one.State?.StartedAt == server.StartedAt);
 
     static bool MayHaveReplaced(Member member, ReachedServer server, DateTimeOffset now) =>

@@ -152,7 +152,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             do
             {
                 deadline.Restart(RepeatInterval + timeout);
-                await session.QueryRowAsync($"{ToPrimary} {SessionQueries.ServiceVoice} {Question}");
+                await session.QueryRowAsync($"{ToPrimary} {SessionQueries.Clearance} {Question}");
                 await Task.Delay(RepeatInterval, time, stop);
             } while (stays());
         }

@@ -83,7 +83,7 @@ internal sealed class ClusterObserver(
             // The first result is kept: a member that does not answer the second time may still be a primary.
             step = Analyze(ClusterStateMachine.Confirm, step.State);
         }
-        _addresses.Follow(step.View);
+        _addresses.Follow(step.View, IsStarting);
         if (step.View.Primaries.Count > 1 && ManagerVotes.PendingQuorum(step.View, step.View.Primaries) is not null)
             _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
         if (cluster.Managers.ReportFeed is { } feed && ManagerVotes.NeedsQuorumSince(step.View) is { } since)

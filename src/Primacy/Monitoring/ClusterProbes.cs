@@ -119,6 +119,7 @@ internal sealed class ClusterProbes(
         for (var i = 0; i < _probes.Length; i++)
         {
             _probes[i].OpenTimeline = open;
+            _probes[i].AreMembersTried = !IsStarting;
             if (_probes[i].IsBackingOff)
                 continue;
             var probe = _probes[i].ProbeAsync(scope);

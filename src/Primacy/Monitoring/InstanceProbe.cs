@@ -35,6 +35,9 @@ internal sealed class InstanceProbe(
     /// <summary>The latest timeline on which a member is a primary without a fence; null if none is.</summary>
     public TimelineId? OpenTimeline { get; set; }
 
+    /// <summary>Whether all members have had the time to show a later timeline.</summary>
+    public bool AreMembersTried { get; set; }
+
     public bool IsConnected => Connection is not null;
 
     /// <summary>Whether the first attempt has ended, or has had the time that a slow server needs.</summary>
@@ -132,9 +135,13 @@ internal sealed class InstanceProbe(
     {
         request.MarkSent();
         var state = await connection.QueryAsync(request.Scope);
-        // The guard would otherwise take this probe for the end of the danger, and acknowledge the waiting commits.
-        if (state.Timeline?.Value < OpenTimeline?.Value && IsGuarded(state))
+        if (!IsGuarded(state))
+            return state;
+        // The guard decides by these statements whether the danger has ended, and acknowledges the waiting commits.
+        if (state.Timeline?.Value < OpenTimeline?.Value)
             await connection.ShowSuccessorAsync();
+        else if (AreMembersTried)
+            await connection.ShowClearanceAsync();
         return state;
 
         static bool IsGuarded(ServerState state) =>

@@ -130,6 +130,9 @@ internal sealed class ProbeConnection(
     /// <inheritdoc cref="SessionQueries.SuccessorNotice"/>
     public Task ShowSuccessorAsync() => connection.QueryAsync(SessionQueries.SuccessorNotice);
 
+    /// <inheritdoc cref="SessionQueries.Clearance"/>
+    public Task ShowClearanceAsync() => connection.QueryAsync($"{SessionQueries.Clearance} SELECT");
+
     /// <summary>Closes the connection if its query has taken too long. Thread-safe.</summary>
     public void AbortIfOverdue()
     {

@@ -22,6 +22,11 @@ internal static class SessionQueries
     /// <summary>The service's statement on a primary that a guard holds, while it sees a successor.</summary>
     public const string SuccessorNotice = $"{ServiceVoice} SELECT 'another primary has replaced this one'";
 
+    /// <summary>
+    /// The comment in a statement by which the service reports that it has tried every member, and knows no successor.
+    /// </summary>
+    public const string Clearance = $"{ServiceVoice} /* no successor */";
+
     /// <summary>The beginning of the application_name of a guard's sessions.</summary>
     public const string GuardName = "primacy-guard";
 

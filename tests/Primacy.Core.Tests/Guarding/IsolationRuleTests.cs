@@ -62,6 +62,12 @@ public sealed class IsolationRuleTests
         },
         new("a standby returns", "Release Standby") { Setting = Hold, Replies = "db2" },
         new("the service returns", "Release Service") { Setting = Hold, HasService = true },
+        new("a service starts, and has not tried the other members yet", "")
+        {
+            Setting = Hold,
+            HasService = true,
+            IsServiceStarting = true,
+        },
         new("the witness returns", "Release Witness") { Setting = Hold, Members = [Silent, Witness(true)] },
         new("a new guard finds a hold", "") { Setting = Hold },
         new("the silent members begin to refuse connections", "") { Setting = Hold, Members = [Down, Down] },
@@ -262,6 +268,8 @@ public sealed class IsolationRuleTests
 
         public bool HasService { get; init; }
 
+        public bool IsServiceStarting { get; init; }
+
         /// <summary>The periods in which the service has no session.</summary>
         public (int From, int To)[] ServiceGaps { get; init; } = [];
 
@@ -298,10 +306,13 @@ public sealed class IsolationRuleTests
                     ),
                 ],
                 Leader = Cycle is { } cycle ? new(at, (long)at.TotalSeconds / cycle * cycle) : null,
-                IsSuccessorSeenByService = SeesSuccessor && at.TotalSeconds < SeesSuccessorUntil,
+                IsSuccessorSeenByService = SeesSuccessorAt(at),
+                IsClearedByService = !IsServiceStarting && !SeesSuccessorAt(at),
                 HasWriters = HasWriters,
                 IsHoldBypassed = IsBypassed,
                 IsReleasedByPerson = IsReleased,
             };
+
+        bool SeesSuccessorAt(TimeSpan at) => SeesSuccessor && at.TotalSeconds < SeesSuccessorUntil;
     }
 }

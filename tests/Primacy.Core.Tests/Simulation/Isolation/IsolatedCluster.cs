@@ -68,8 +68,7 @@ sealed class IsolatedCluster
     void Probe(IsolatedMember primary)
     {
         var hasSuccessor = Primaries.Any(one => one.Timeline > primary.Timeline && one.Restraint is Restraint.None);
-        if (hasSuccessor && primary.ProbedAt == Now - TickMilliseconds)
-            primary.NotifiedAt = Now;
+        primary.IsNotified = hasSuccessor && primary.ProbedAt == Now - TickMilliseconds;
         primary.ProbedAt = Now;
     }
 
@@ -137,8 +136,8 @@ sealed class IsolatedMember(string name, string? ownNames)
 
     public long? ProbedAt { get; set; }
 
-    /// <summary>The time of the last probe that has reported a successor.</summary>
-    public long? NotifiedAt { get; set; }
+    /// <summary>True if the last probe has reported a successor; false if it has reported none.</summary>
+    public bool IsNotified { get; set; }
 
     /// <summary>The start of its client's present commit; null between two commits.</summary>
     public long? WaitingSince { get; set; }

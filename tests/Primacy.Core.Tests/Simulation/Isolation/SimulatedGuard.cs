@@ -93,7 +93,8 @@ sealed class SimulatedGuard
                 select new ConnectedStandby(one.Name, $"{one.Name} {one.RepliedAt}", one.RepliedAt < _own.WrittenAt),
             ],
             Members = [.. Others.Select(one => _responses.GetValueOrDefault(one, new(At: null)))],
-            IsSuccessorSeenByService = _own.NotifiedAt is not null && _own.NotifiedAt == _own.ProbedAt,
+            IsSuccessorSeenByService = _own.IsNotified,
+            IsClearedByService = !_own.IsNotified,
             Leader = _leader,
             IsHoldBypassed = _own.AcknowledgedAt > _heldSince + GuardState.Silence.TotalMilliseconds,
         };

@@ -170,6 +170,8 @@ public sealed class GuardWatchTests
         await lab.PartitionAsync(2, Cancellation);
         var acknowledged = await guarded.WaitsAsync();
         await lab.PromoteAsync(2, Cancellation);
+        // The service then probes the old primary for seconds before it knows the successor.
+        await guarded.Server.SqlAsync(2, "ALTER SYSTEM SET pre_auth_delay = 3", "SELECT pg_reload_conf()");
 
         using var files = new TemporaryDirectory();
         var both =
