@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Primacy.Topology;
+using static Primacy.Assertions;
 
 namespace Primacy.Repair;
 
@@ -68,11 +69,5 @@ internal static class RepairInvariants
             run.Step.Kind is not PlanStepKind.Rejoin || run.Record.Fences.Any(),
             "Invariant 7: a server is rejoined without a verified fence."
         );
-    }
-
-    static void Require(bool condition, string message)
-    {
-        if (!condition)
-            throw new UnreachableException(message);
     }
 }
