@@ -103,7 +103,8 @@ internal sealed record TransactionCounts(
 
     /// <summary>Checks that no client has committed between two times of the server's clock.</summary>
     public bool HasPaused(DateTimeOffset from, DateTimeOffset until) =>
-        !(LastCommitAt > from && FirstCommitAt < until)
+        LastCommitAt.MayBeAtMost(from)
+        || FirstCommitAt.MayBeAtLeast(until)
         || (ResumedAt >= until && ResumedAt - LongestPause <= from)
         // A quiet application may have paused for longer at another time.
         || Newest.Zip(Newest.Skip(1)).Any(pair => pair.First.At <= from && pair.Second.At >= until);
