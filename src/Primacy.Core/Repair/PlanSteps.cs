@@ -84,7 +84,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
         }
     }
 
-    void Apply(PlanEffect effect, PlanEffectResult result)
+    void Apply(PlanEffect effect, StepResult result)
     {
         if (effect is PlanEffect.CheckRejoin)
             ApplyWait(result.IsDone ? null : result.Outcome);
@@ -174,7 +174,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Begin(new PlanEffect.CarryOut());
     }
 
-    void ApplyToStep(PlanEffectResult result)
+    void ApplyToStep(StepResult result)
     {
         if (result.IsDone && Run.Step.Kind is PlanStepKind.Fence)
             Run = Run with { StoppedAt = result.StoppedAt, Plan = result.Plan ?? Plan };
@@ -227,7 +227,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Begin(new PlanEffect.CheckFences(Record.FenceMethods));
     }
 
-    void ApplyToVerification(PlanEffect effect, PlanEffectResult result)
+    void ApplyToVerification(PlanEffect effect, StepResult result)
     {
         switch (effect, result.IsDone)
         {
@@ -253,7 +253,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     /// Ends the current step. The failure of one that changes no server prevents a rejoin, but waiting for the result
     /// does no harm.
     /// </summary>
-    void Finish(PlanEffectResult result)
+    void Finish(StepResult result)
     {
         var (state, how) = result.IsDone ? (RepairStepState.Done, "is done") : (RepairStepState.Failed, "has failed");
         Write(step => step with { State = state, EndedAt = now, Outcome = result.Outcome }, $"{how}: {result.Outcome}");

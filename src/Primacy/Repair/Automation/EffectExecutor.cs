@@ -195,7 +195,7 @@ internal sealed partial class EffectExecutor(
     static EffectResult ResultOf(RepairEffect effect, FenceResult result) =>
         result is FenceResult.Refused { IsUnavailable: true } refused
             ? new(effect, EffectStatus.Unavailable, refused.Reason)
-            : ResultOf(effect, StepResult.Of(result));
+            : ResultOf(effect, result.ToStepResult());
 
     /// <param name="result">Null if there was nothing to do.</param>
     static EffectResult ResultOf(RepairEffect effect, StepResult? result) =>
