@@ -34,7 +34,7 @@ internal static class RepairInvariants
     {
         var context = inputs.Context;
         Require(
-            !effect.IsVerified
+            effect is { IsVerified: false, Plan: null }
                 || (
                     effect.Keep is { } keep
                     && keep.Instance != effect.Server.Instance
@@ -54,6 +54,12 @@ internal static class RepairInvariants
         Require(
             effect is not { Authority: RepairAuthority.Automation, Plan: { Rejoins: true, NeedsRows: false } },
             "Invariant 6: automation rejoins a server without its rows."
+        );
+        Require(
+            effect.Action is not RepairAction.AttachStandby
+                || inputs.View[effect.Server.Instance]?.State
+                    is { Role: ServerRole.Standby, Upstream.IsStreaming: true },
+            "Invariant 12: a member that does not stream is attached."
         );
     }
 
