@@ -63,6 +63,9 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         switch (Run.Stage)
         {
+            case not PlanStage.Ended when inputs.Plan.IsRemoved:
+                EndWithCluster();
+                break;
             case PlanStage.Waiting:
                 AwaitLastingResult();
                 break;
@@ -82,6 +85,20 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
                 Act();
                 break;
         }
+    }
+
+    /// <summary>No poll will come. A change that is under way is awaited, because half a rejoin is worse.</summary>
+    void EndWithCluster()
+    {
+        if (Run is { Pending: PlanEffect.CarryOut, Step.IsGuarded: true })
+            return;
+        var reason =
+            $"{Record.Cluster} is no longer monitored. Monitor it again, or make sure by hand that {Record.Loser} "
+            + $"becomes a standby of {Record.Keep}.";
+        if (Run.Stage is PlanStage.Acting)
+            Finish(new(false, reason));
+        else
+            Refuse(reason);
     }
 
     void Apply(PlanEffect effect, StepResult result)
@@ -205,11 +222,6 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
 
     void Verify()
     {
-        if (inputs.Plan.IsRemoved)
-        {
-            Finish(new(false, $"{Record.Cluster} is no longer monitored."));
-            return;
-        }
         if (View.At < Run.Since || View.At == Run.Verification.At)
             return;
         var verification = Run.Verification.Next(Plan, inputs);

@@ -159,7 +159,7 @@ internal sealed class PlanActions(
     async Task<StepResult> FenceAsync(PlanStep step, CancellationToken stop)
     {
         if (tools.FindFence(step.Method) is not { } fence)
-            return new(false, $"The fence '{step.Method}' is no longer available.");
+            return new(false, $"The fence '{step.Method}' is no longer available. Request a new plan.");
         if (
             Plan.Case.Pods is not null
             && fence.Effect is FenceEffect.RestartsServer

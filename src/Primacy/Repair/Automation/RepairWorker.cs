@@ -60,8 +60,8 @@ internal sealed class RepairWorker(
     }
 
     /// <summary>
-    /// Takes a step of the run in a cluster that is no longer monitored. A rejoin that is under way comes to its end,
-    /// and the gate prevents each further step.
+    /// Takes a step of the run in a cluster that is no longer monitored. A change that is under way comes to its end,
+    /// and then the run stops.
     /// </summary>
     public void StepRemoved(ClusterSnapshot last, CancellationToken stop)
     {

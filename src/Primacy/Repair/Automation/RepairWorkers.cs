@@ -71,7 +71,7 @@ internal sealed partial class RepairWorkers(
         foreach (var removed in _workers.Where(one => !newest.ContainsKey(one.Key)))
         {
             if (removed.Value is { State.Run: not null, Snapshot: { } last } worker)
-                worker.StepRemoved(last, stop);
+                TryStepRemoved(worker, last, stop);
             else if (removed.Value.Idle.IsCompleted)
                 _workers.TryRemove(removed);
         }
@@ -152,6 +152,20 @@ internal sealed partial class RepairWorkers(
         {
             LogFailed(fault, cluster.Name);
             return false;
+        }
+    }
+
+    void TryStepRemoved(RepairWorker worker, ClusterSnapshot last, CancellationToken stop)
+    {
+        try
+        {
+            worker.StepRemoved(last, stop);
+        }
+        // The next step tries again. The cluster has no status that could show a suspension.
+        catch (JournalException) { }
+        catch (Exception fault)
+        {
+            LogFailed(fault, last.Cluster);
         }
     }
 
