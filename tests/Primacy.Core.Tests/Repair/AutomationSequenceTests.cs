@@ -164,9 +164,23 @@ public sealed class AutomationSequenceTests
         var stored = _log[^1].CompletedGap!;
 
         _state = RepairState.Initial;
-        _context = _context with { LastGap = stored with { SeenAt = stored.SeenAt.AddSeconds(secondsOfStoredOne) } };
+        _context = _context with { Gaps = new(stored with { SeenAt = stored.SeenAt.AddSeconds(secondsOfStoredOne) }, []) };
 
         Assert.Equal(isLeftAgain ? [LeaveGap] : [], Poll(promoted, 20));
+    }
+
+    [Theory]
+    [InlineData(0x5000, 120, true)]
+    [InlineData(0x5000, 600, false)]
+    [InlineData(0x4000, 120, false)]
+    public void Gap_ThatARestartHasInterrupted_IsContinuedForTenMinutes(ulong plannedAt, int seconds, bool isContinued)
+    {
+        var primary = Both.Members[1];
+        GapOrigin planned = new(primary.Id, primary.State!.StartedAt, new(plannedAt));
+        _context = Protect with { Options = new() { SequenceGap = 1000 }, Gaps = new(null, [planned]) };
+        _now += TimeSpan.FromSeconds(seconds);
+
+        Assert.Equal(isContinued ? [LeaveGap] : [], Poll(Both.With(Silent("a", ProbeFailure.Refused)), 20));
     }
 
     [Fact]

@@ -108,7 +108,8 @@ internal sealed partial class EffectExecutor(
                 server,
                 fork => SequenceGaps.MayBeSwitchover(view, server.Instance, fork),
                 objection,
-                stop
+                stop,
+                position => CreateWriter(view.Cluster, new(server.Instance, server.StartedAt, position))
             );
             return new(effect, isDone ? EffectStatus.Done : EffectStatus.Failed) { Gap = progress };
         }
@@ -116,10 +117,24 @@ internal sealed partial class EffectExecutor(
         async Task<EffectResult> LeaveGapAsync(SequenceMover mover)
         {
             var fork = SequenceGaps.FindForkOfSwitchover(view, server.Instance);
-            var (result, progress) = await mover.LeaveGapAsync(server, fork, effect.Gap ?? new(), objection, stop);
+            var origin = SequenceGaps.FindOrigin(view, server.Instance);
+            var earlier = effect.Gap ?? (origin is null ? new() : log.ReadGap(view.Cluster, origin));
+            var write = origin is null ? null : CreateWriter(view.Cluster, origin);
+            var (result, progress) = await mover.LeaveGapAsync(server, fork, earlier, objection, stop, write);
             return ResultOf(effect, result) with { Gap = progress };
         }
     }
+
+    GapEndsWriter CreateWriter(string cluster, GapOrigin origin) =>
+        (database, ends) =>
+        {
+            try
+            {
+                log.AddGapEnds(cluster, origin, database, ends);
+            }
+            // A second gap after a restart does less harm than a missing one.
+            catch (JournalException) { }
+        };
 
     async Task<FenceResult> FenceAsync(
         RepairEffect effect,

@@ -29,7 +29,14 @@ internal sealed class RepairWorker(
     public ClusterSnapshot? Snapshot { get; private set; }
 
     /// <summary>Completes when no effect is in progress.</summary>
-    public Task Idle => Task.WhenAll(_effects.Append(plans.Closing));
+    public Task Idle
+    {
+        get
+        {
+            lock (_gate)
+                return Task.WhenAll(_effects.Append(plans.Closing));
+        }
+    }
 
     /// <summary>Starts over with the current incident, after an operator has re-armed automation.</summary>
     public void Rearm()

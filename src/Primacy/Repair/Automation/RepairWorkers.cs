@@ -35,6 +35,9 @@ internal sealed partial class RepairWorkers(
     /// <summary>The last advice that receivers got, by cluster. It outlasts a missed probe.</summary>
     readonly Dictionary<string, (string Incident, string Advice, DateTimeOffset HeldAt)> _notified = [];
 
+    /// <summary>Completes when the effects that are in progress have ended.</summary>
+    public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+
     /// <summary>Lets each worker take a step, and waits until the next one is due.</summary>
     public async Task StepAsync(CancellationToken stop)
     {
@@ -51,7 +54,7 @@ internal sealed partial class RepairWorkers(
     {
         foreach (var worker in _workers.Values)
             worker.End();
-        return Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+        return Idle;
     }
 
     /// <summary>Lets each worker take a step. Returns true while any has work.</summary>
@@ -240,9 +243,14 @@ internal sealed partial class RepairWorkers(
                     .GetValueOrDefault(cluster.Name)
                     ?.State.HasGapToNotify(snapshot.View, snapshot.Incidents, snapshot.Losses)
                     is true
+                || HasUnfinishedGap(cluster, snapshot.View)
                 || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions, lookup.FindPodStates(cluster.Name))
             )
         );
+
+    bool HasUnfinishedGap(ClusterOptions cluster, ClusterView view) =>
+        log.Instructions.GetValueOrDefault(cluster.Name) is { Gaps: var stored }
+        && stored.Planned.Any(one => SequenceGaps.IsUnfinished(view, one.Instance, cluster.RepairOptions, stored));
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: deciding about a repair failed unexpectedly")]
     partial void LogFailed(Exception fault, string cluster);

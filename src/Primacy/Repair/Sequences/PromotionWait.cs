@@ -15,6 +15,7 @@ internal sealed class PromotionWait(
     ConnectionSettings login,
     RepairOptions options,
     Func<Lsn, Task<bool>> isFailover,
+    Func<Lsn, GapEndsWriter>? createWriter,
     ObjectionCheck objection,
     TimeProvider time
 ) : IAsyncDisposable
@@ -85,7 +86,7 @@ internal sealed class PromotionWait(
         var databases = (await watch.QueryAsync(SequenceMover.DatabasesSql)).Rows.Where(row => row[1] is "t");
         foreach (var name in databases.Select(row => row[0]!).Take(SequenceMover.TriedDatabasesMax))
         {
-            var gap = new DatabaseGap(name, move, options, new());
+            var gap = new DatabaseGap(name, move, options, new(), createWriter?.Invoke(position));
             if (_gaps.Count < SequenceMover.SessionsMax && await TryPrepareAsync(gap, cancellation))
                 _gaps.Add(gap);
             else if (_sessions.Remove(name, out var idle))

@@ -66,7 +66,8 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         Lsn? fork,
         GapProgress earlier,
         ObjectionCheck objection,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        GapEndsWriter? write = null
     )
     {
         var options = lookup.OptionsOf(primary.Cluster);
@@ -85,7 +86,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
                 new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown."),
                 earlier
             );
-        DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options, earlier))];
+        DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options, earlier, write))];
         foreach (var round in Enum.GetValues<GapRound>())
             await Parallel.ForEachAsync(
                 gaps.Where(gap => gap.HasWorkIn(round)).ToArray(),
@@ -117,11 +118,13 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
     /// <see cref="LeaveGapAsync"/> completes. The progress is null if nothing was moved.
     /// </summary>
     /// <param name="mayBeSwitchover">See <see cref="SequenceGaps.MayBeSwitchover"/>.</param>
+    /// <param name="createWriter">Returns the writer for a promotion at a position.</param>
     public async Task<(bool IsDone, GapProgress? Progress)> AwaitPromotionAsync(
         RepairTarget standby,
         Func<Lsn, bool> mayBeSwitchover,
         ObjectionCheck objection,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        Func<Lsn, GapEndsWriter>? createWriter = null
     )
     {
         if (lookup.FindConnectionForChanges(standby) is not { } login)
@@ -130,6 +133,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             login,
             lookup.OptionsOf(standby.Cluster),
             IsFailoverAsync,
+            createWriter,
             objection,
             time
         );
