@@ -104,14 +104,14 @@ internal sealed partial class EffectExecutor(
 
         async Task<EffectResult> AwaitPromotionAsync(SequenceMover mover)
         {
-            var (isDone, progress) = await mover.AwaitPromotionAsync(
+            var (result, progress) = await mover.AwaitPromotionAsync(
                 server,
                 fork => SequenceGaps.MayBeSwitchover(view, server.Instance, fork),
                 objection,
                 stop,
                 position => CreateWriter(view.Cluster, new(server.Instance, server.StartedAt, position))
             );
-            return new(effect, isDone ? EffectStatus.Done : EffectStatus.Failed) { Gap = progress };
+            return ResultOf(effect, result) with { Gap = progress };
         }
 
         async Task<EffectResult> LeaveGapAsync(SequenceMover mover)
