@@ -286,8 +286,8 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         select new ProtectionGap(
             "senders",
             $"Lost rows are not saved, because {primary.Id} has too few WAL senders: Primacy takes one only if "
-                + $"{RecordingNeed.SpareSenders} stay free beside those of the standbys. Set max_wal_senders to at "
-                + $"least {needed} on all members, and restart them, the standbys first."
+                + $"{RecordingNeed.SpareSenders} stay free beside those of the standbys. "
+                + PlatformAdvice.RaiseWalSenders(View.Platform, needed!.Value)
         )
         {
             IsRequired = true,
