@@ -160,7 +160,7 @@ internal abstract record PlanEffect
 
     /// <summary>Carries out the current step, other than the last one.</summary>
     /// <param name="Lost">The client transactions of the loser; null unless they are counted for this step.</param>
-    public sealed record CarryOut(long? Lost = null) : PlanEffect;
+    public sealed record CarryOut(WorkCount? Lost = null) : PlanEffect;
 
     /// <summary>
     /// Makes the routers serve the clients from the repaired servers. It fails with what is still missing, or with

@@ -120,7 +120,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         if ((Plan.LossLimit, Run.StoppedAt) is not ({ } limit, { } position))
             Enter(PlanStage.Checking);
-        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { } lost)
+        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { Commits: var lost })
             GoOnUnless(
                 lost > limit ? $"Client transactions on {Record.Loser}: {lost}, but the plan allows {limit}." : null,
                 PlanStage.Checking

@@ -4,6 +4,7 @@ using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Saving.Exporting;
 using Primacy.Saving.Recording;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -102,7 +103,7 @@ internal sealed class PlanActions(
         return null;
     }
 
-    async Task<StepResult> CarryOutAsync(PlanStep step, long? lost, CancellationToken stop)
+    async Task<StepResult> CarryOutAsync(PlanStep step, WorkCount? lost, CancellationToken stop)
     {
         var loser = Plan.Case.Loser;
         using var turn = _run.Claims(loser.Instance) ? await tools.Turns.EnterAsync(loser, stop) : null;
@@ -195,11 +196,11 @@ internal sealed class PlanActions(
         tools.Router!.PointToAsync(Newest.View, Plan.Case.Keep.Instance, FindCurrentObjection, stop);
 
     /// <summary>Missing rows only stop a plan that needs them, because the recording has the data.</summary>
-    async Task<StepResult> CountRowsAsync(long? lost, CancellationToken stop)
+    async Task<StepResult> CountRowsAsync(WorkCount? lost, CancellationToken stop)
     {
         var divergences = tools.Divergences;
         // Without rows to merge, no key can clash, and probes leave no time for a precaution.
-        var sequences = lost == 0 && Options.HasSplitProbes ? null : await MoveSequencesAsync(stop);
+        var sequences = lost?.Commits == 0 && Options.HasSplitProbes ? null : await MoveSequencesAsync(stop);
         var saved = await ExportRowsAsync(lost, stop);
         if (saved is not null)
             log.Write(Newest, Plan.Case.Loser.Instance, saved);
@@ -240,8 +241,8 @@ internal sealed class PlanActions(
     }
 
     /// <summary>Returns null if clients can still write, or have written nothing.</summary>
-    async Task<SavedRows?> ExportRowsAsync(long? lost, CancellationToken stop) =>
-        tools.Rows is null || _run.StoppedAt is null || lost == 0
+    async Task<SavedRows?> ExportRowsAsync(WorkCount? lost, CancellationToken stop) =>
+        tools.Rows is null || _run.StoppedAt is null || lost?.Commits == 0
             ? null
             : await tools.Rows.SaveLoserAsync(Plan.Case.Loser, Plan.Case.Keep, lost).WaitAsync(stop);
 

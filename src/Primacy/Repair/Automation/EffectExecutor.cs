@@ -202,7 +202,7 @@ internal sealed partial class EffectExecutor(
     {
         if (tools.Rows is not { } rows)
             return StepResult.Failed("The rows were not exported: this service saves none.");
-        var saved = await rows.SaveLoserAsync(effect.Server, keep, effect.Commits).WaitAsync(stop);
+        var saved = await rows.SaveLoserAsync(effect.Server, keep, effect.Work).WaitAsync(stop);
         log.Write(snapshot, effect.Server.Instance, saved);
         return new(saved.IsComplete, saved.Summary);
     }
