@@ -182,11 +182,11 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             IsOptional = one.IsOptional || (isOff && one.Name is "record"),
         };
 
-    /// <summary>A Patroni that is only late once is not reported.</summary>
+    /// <summary>A manager that is only late once is not reported.</summary>
     async Task<ClusterSnapshot> ObserveAsync(ClusterOptions cluster, CancellationToken cancellation)
     {
         var first = await new SingleCheck().RunAsync(cluster, time, cancellation);
-        return first.View.Members.Any(member => first.View.IsPatroniSilent(member.Id))
+        return first.View.Evidence.ManagerReports.Any(one => one.Error is not null || one.SilentMembers.Count > 0)
             ? await new SingleCheck().RunAsync(cluster, time, cancellation)
             : first;
     }
