@@ -127,8 +127,7 @@ internal sealed record PrimarySuccession
         && (
             WasSplit
             || Primary is { IsOutdated: true }
-            || (Primary?.Timeline).MayBeAtMost(only.State!.Timeline)
-            || view[Primary!.Instance] is not { State: null }
+            || !(only.State!.Timeline < Primary?.Timeline && view[Primary.Instance] is { State: null })
         );
 
     /// <summary>The first primary of a new cluster takes over from no other.</summary>

@@ -27,8 +27,7 @@ internal sealed record ReportedFence(InstanceId Instance, DateTimeOffset At)
         {
             if (
                 incident.Verdict.Split is not { Sides: var sides }
-                || at < incident.Since
-                || (view[instance]?.LastKnown?.SeenAt).MayBeAbove(at)
+                || !(at >= incident.Since && at >= view[instance]?.LastKnown?.SeenAt)
                 || !sides.Any(side => side.Instance == instance && !side.IsFenced)
             )
                 continue;

@@ -63,9 +63,6 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         switch (Run.Stage)
         {
-            case not PlanStage.Ended when inputs.Plan.IsRemoved:
-                EndWithCluster();
-                break;
             case PlanStage.Waiting:
                 AwaitLastingResult();
                 break;
@@ -87,21 +84,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
         }
     }
 
-    /// <summary>No poll will come. A change that is under way is awaited, because half a rejoin is worse.</summary>
-    void EndWithCluster()
-    {
-        if (Run is { Pending: PlanEffect.CarryOut, Step.IsGuarded: true })
-            return;
-        var reason =
-            $"{Record.Cluster} is no longer monitored. Monitor it again, or make sure by hand that {Record.Loser} "
-            + $"becomes a standby of {Record.Keep}.";
-        if (Run.Stage is PlanStage.Acting)
-            Finish(new(false, reason));
-        else
-            Refuse(reason);
-    }
-
-    void Apply(PlanEffect effect, StepResult result)
+    void Apply(PlanEffect effect, PlanEffectResult result)
     {
         if (effect is PlanEffect.CheckRejoin)
             ApplyWait(result.IsDone ? null : result.Outcome);
@@ -120,7 +103,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         if ((Plan.LossLimit, Run.StoppedAt) is not ({ } limit, { } position))
             Enter(PlanStage.Checking);
-        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { Commits: var lost })
+        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { } lost)
             GoOnUnless(
                 lost > limit ? $"Client transactions on {Record.Loser}: {lost}, but the plan allows {limit}." : null,
                 PlanStage.Checking
@@ -191,7 +174,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Begin(new PlanEffect.CarryOut());
     }
 
-    void ApplyToStep(StepResult result)
+    void ApplyToStep(PlanEffectResult result)
     {
         if (result.IsDone && Run.Step.Kind is PlanStepKind.Fence)
             Run = Run with { StoppedAt = result.StoppedAt, Plan = result.Plan ?? Plan };
@@ -222,6 +205,11 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
 
     void Verify()
     {
+        if (inputs.Plan.IsRemoved)
+        {
+            Finish(new(false, $"{Record.Cluster} is no longer monitored."));
+            return;
+        }
         if (View.At < Run.Since || View.At == Run.Verification.At)
             return;
         var verification = Run.Verification.Next(Plan, inputs);
@@ -239,7 +227,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Begin(new PlanEffect.CheckFences(Record.FenceMethods));
     }
 
-    void ApplyToVerification(PlanEffect effect, StepResult result)
+    void ApplyToVerification(PlanEffect effect, PlanEffectResult result)
     {
         switch (effect, result.IsDone)
         {
@@ -265,7 +253,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     /// Ends the current step. The failure of one that changes no server prevents a rejoin, but waiting for the result
     /// does no harm.
     /// </summary>
-    void Finish(StepResult result)
+    void Finish(PlanEffectResult result)
     {
         var (state, how) = result.IsDone ? (RepairStepState.Done, "is done") : (RepairStepState.Failed, "has failed");
         Write(step => step with { State = state, EndedAt = now, Outcome = result.Outcome }, $"{how}: {result.Outcome}");

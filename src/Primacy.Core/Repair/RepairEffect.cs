@@ -1,5 +1,4 @@
 using Primacy.Incidents;
-using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -26,7 +25,7 @@ internal sealed record RepairEffect(
     public PlanApproval? Repeats { get; init; }
 
     /// <summary>The client transactions that an export has to contain; null if they are not counted.</summary>
-    public WorkCount? Work { get; init; }
+    public long? Commits { get; init; }
 
     /// <summary>The pods of pgpool that it inspects or deletes.</summary>
     public EquatableArray<string> Pods { get; init; }

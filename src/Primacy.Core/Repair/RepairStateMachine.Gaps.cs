@@ -31,11 +31,8 @@ internal sealed partial class RepairStateMachine
         if (begun is null && SequenceGaps.IsAwaited(View, member, Context.Options))
             Begin(new(RepairAction.AwaitPromotion, RepairAuthority.Automation, server));
         else if (
-            (last is null && SequenceGaps.IsUnfinished(View, member.Id, Context.Options, Context.Gaps))
-            || (
-                SequenceGaps.IsWanted(View, member.Id, Context.Options, last)
-                && SequenceGaps.FindPromotion(View, member.Id) != Context.Gaps.Completed
-            )
+            SequenceGaps.IsWanted(View, member.Id, Context.Options, last)
+            && SequenceGaps.FindPromotion(View, member.Id) != Context.LastGap
         )
             Begin(new(RepairAction.LeaveGap, RepairAuthority.Automation, server) { Gap = last?.Result.Gap ?? begun });
     }

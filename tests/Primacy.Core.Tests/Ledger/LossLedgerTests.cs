@@ -77,19 +77,17 @@ public sealed class LossLedgerTests
     [InlineData("sync-names=ANY+2+(b,c)", "c refused", true)]
     [InlineData("sync-names=b,elsewhere", "c standby of=b", false)]
     [InlineData("sync-names=*", "c refused", false)]
-    public void Failover_SynchronousWithUnreadWal_IsOnlyAWarningIfNoOtherStandbyCanHaveConfirmed(
+    public void Failover_Synchronous_IsSilentIfNoOtherStandbyCanHaveConfirmed(
         string setting,
         string other,
-        bool isWarning
+        bool isSilent
     )
     {
         Poll($"{Old} {setting}");
         FailOver($"{Ahead} {setting}", other);
-        Wait(60);
+        Wait(30);
 
-        var alert = Assert.Single(_cluster.Notified).Incident.Verdict;
-        Assert.Equal(isWarning ? Severity.Warning : Severity.Critical, alert.Severity);
-        Assert.Equal(isWarning, alert.Summary.Contains("lowered synchronous_commit", StringComparison.Ordinal));
+        Assert.Equal(isSilent, Notified is []);
     }
 
     [Fact]

@@ -25,7 +25,7 @@ internal sealed class FenceCases(Contenders split, SplitHistory history)
             .Append(history.Since)
             .Max();
         var hasOneFailed = View.Members.Any(one =>
-            one.State is null && View.WasPrimary(one) && approvedAfter.MayBeAtMost(one.LastKnown!.SeenAt)
+            one.State is null && View.WasPrimary(one) && !(one.LastKnown!.SeenAt < approvedAfter)
         );
         if (chosen is [] || (hasOneFailed && !wasKept))
             return null;
@@ -41,7 +41,7 @@ internal sealed class FenceCases(Contenders split, SplitHistory history)
     {
         if (
             FindOnlyUnfenced(weaker) is not { LastKnown: { RoleChanged: true } known } only
-            || history.Since.MayBeAtLeast(known.RoleSince)
+            || !(known.RoleSince > history.Since)
             || View.PossiblyWritablePrimaries.Count > 0
             || weaker.Basis is RecommendationBasis.Quorum or RecommendationBasis.OnlyManaged
             || split.Pairs.Any(pair => pair.Newer == only.Id && ReturnedPrimary.IsOutdated(pair))

@@ -26,7 +26,7 @@ public class Browser : IAsyncLifetime
     {
         if (!IsInstalled)
             return;
-        Microsoft.Playwright.Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
+        Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
         _playwright = await Playwright.CreateAsync();
         _browser = await LaunchAsync(_playwright);
     }
