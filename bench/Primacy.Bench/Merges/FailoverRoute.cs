@@ -89,7 +89,12 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IDisposable
             return;
         await MergeRound.UntilAsync(
             $"the service logs the start and the result of its gap; see {Log}",
-            () => new(File.ReadLines(Log).Count(line => line.Contains(GapAction, StringComparison.Ordinal)) >= 2)
+            () =>
+                new(
+                    File.ReadLines(Log)
+                        .SkipWhile(line => !line.Contains("Moving its sequences ahead", StringComparison.Ordinal))
+                        .Count(line => line.Contains(GapAction, StringComparison.Ordinal)) >= 2
+                )
         );
     }
 

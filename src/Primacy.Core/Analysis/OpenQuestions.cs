@@ -33,7 +33,11 @@ internal static class OpenQuestions
                 StreamedTo(now, member) is { } end
                 && end < before.State!.Lsn
                 && ReplicationStatus.Of(now, primary, member).IsFollowing
-                && (elapsed < CatchUpTime || first[member.Id] is not { } earlier || !(StreamedTo(first, earlier) < end))
+                && (
+                    elapsed < CatchUpTime
+                    || first[member.Id] is not { } earlier
+                    || StreamedTo(first, earlier).MayBeAtLeast(end)
+                )
             )
         );
     }

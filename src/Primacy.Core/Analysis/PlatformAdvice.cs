@@ -112,6 +112,17 @@ internal static class PlatformAdvice
                 : "allow the HA manager to go on without a synchronous standby"
         ) + FewerCopies;
 
+    /// <summary>Returns how to raise max_wal_senders. A standby stops replaying if its primary has more.</summary>
+    public static string RaiseWalSenders(ClusterPlatform platform, int count) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni => $"Run '{EditPatroni} -p max_wal_senders={count}', and then restart the members "
+                + "with 'patronictl restart', the standbys first.",
+            ClusterPlatform.Pods or ClusterPlatform.PatroniPods =>
+                $"Set max_wal_senders to {count} in the resource or chart, and let the pods restart, the standbys first.",
+            _ => $"Run 'ALTER SYSTEM SET max_wal_senders = {count}' on each member and restart it, the standbys first.",
+        };
+
     /// <summary>Returns how to promote a standby, as the end of a sentence.</summary>
     public static string Promote(ClusterPlatform platform, InstanceId standby) =>
         platform switch

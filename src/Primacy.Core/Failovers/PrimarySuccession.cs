@@ -127,7 +127,8 @@ internal sealed record PrimarySuccession
         && (
             WasSplit
             || Primary is { IsOutdated: true }
-            || !(only.State!.Timeline < Primary?.Timeline && view[Primary.Instance] is { State: null })
+            || (Primary?.Timeline).MayBeAtMost(only.State!.Timeline)
+            || view[Primary!.Instance] is not { State: null }
         );
 
     /// <summary>The first primary of a new cluster takes over from no other.</summary>

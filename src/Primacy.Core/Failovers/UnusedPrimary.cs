@@ -91,5 +91,5 @@ internal static class UnusedPrimary
     static bool IsOverdue(Promotion promotion) =>
         promotion.UnusedUntil is { } until
         && until - promotion.SeenAt >= ReconnectTime
-        && !(until - promotion.LastSteadyCommit < SilenceMax);
+        && (until - promotion.LastSteadyCommit).MayBeAtLeast(SilenceMax);
 }

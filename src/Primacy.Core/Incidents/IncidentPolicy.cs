@@ -10,11 +10,8 @@ internal sealed record IncidentPolicy
     /// <summary>Time for which a condition must be absent before its incident resolves.</summary>
     public TimeSpan KeepFiringFor { get; init; } = Delays.KeepFiring;
 
-    /// <summary>
-    /// The longest gap between two polls that counts as observed time. Default 2.5 s: the usual interval plus one probe
-    /// that times out.
-    /// </summary>
-    public TimeSpan MaxGap { get; init; } = TimeSpan.FromSeconds(2.5);
+    /// <summary>The longest gap between two polls that counts as observed time.</summary>
+    public TimeSpan MaxGap { get; init; } = ObservedTime.UsualGapMax;
 
     /// <summary>Time in which a primary that is down is expected to be started again, as a container is.</summary>
     public TimeSpan RestartTime { get; init; }
@@ -49,9 +46,7 @@ internal sealed record IncidentPolicy
     /// Returns the observed part of the time between two polls; zero after a restart or if the clock was set back.
     /// </summary>
     public TimeSpan Observed(DateTimeOffset? before, DateTimeOffset now) =>
-        before is not { } earlier || now <= earlier ? TimeSpan.Zero
-        : now - earlier < MaxGap ? now - earlier
-        : MaxGap;
+        ObservedTime.Between(before ?? now, now, MaxGap);
 
     /// <summary>Returns how long a condition must hold before its incident fires; null if it never does.</summary>
     public TimeSpan? For(VerdictCode code) => Find(ForOverrides, code) ?? Delays.Of(code);

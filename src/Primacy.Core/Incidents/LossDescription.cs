@@ -129,6 +129,9 @@ internal static class LossDescription
             { Branch.WasSynchronous: true, IsCertain: true } =>
                 "No synchronous standby has confirmed these commits. A client that waited for one may have repeated "
                     + "its work, but one that lowered synchronous_commit or cancelled its wait has seen a success.",
+            { Branch.WasSynchronous: true, State: LossState.Possible, UncountedBytes: > 0 } =>
+                "Some WAL was neither replicated nor read. Only a client that lowered synchronous_commit or cancelled "
+                    + "its wait can have seen a commit there succeed.",
             _ => null,
         };
         var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $"{loss.Kept} took over, and {received}." : null;

@@ -161,7 +161,10 @@ internal static class PagingPolicy
         known.MergedExportCommits is { } merged
         && next.MissingBeyondMerges > 0
         && next.HasMoreCommitsThan(known)
-        && (known.MissingBeyondMerges == 0 || (next.Export?.Commits > merged && !(known.Export?.Commits > merged)));
+        && (
+            known.MissingBeyondMerges == 0
+            || (next.Export?.Commits > merged && (known.Export?.Commits).MayBeAtMost(merged))
+        );
 
     static bool NeedsPerson(Told told, Digest now) =>
         (now.Repair?.NeedsPerson() is true && !IsReported(told, now.Repair))

@@ -27,7 +27,8 @@ internal sealed record ReportedFence(InstanceId Instance, DateTimeOffset At)
         {
             if (
                 incident.Verdict.Split is not { Sides: var sides }
-                || !(at >= incident.Since && at >= view[instance]?.LastKnown?.SeenAt)
+                || at < incident.Since
+                || (view[instance]?.LastKnown?.SeenAt).MayBeAbove(at)
                 || !sides.Any(side => side.Instance == instance && !side.IsFenced)
             )
                 continue;

@@ -92,7 +92,7 @@ internal static class RoutineChanges
     static bool AwaitsOnlyNewMembers(ClusterView view, DateTimeOffset since) =>
         view.Members.Where(member => member.State is null).ToArray() is [_, ..] silent
         && silent.All(member =>
-            !(member.LastKnown?.SeenAt >= since) && member.Newest?.Failure is not ProbeFailure.Authentication
+            (member.LastKnown?.SeenAt).MayBeBelow(since) && member.Newest?.Failure is not ProbeFailure.Authentication
         );
 
     static Assessment Without(

@@ -18,7 +18,7 @@ internal static class EndedIncidents
         var own = ledger.Entries.Where(one => one.Incident.Since >= outage.Since).Select(one => one.Loss).ToList();
         var isLossless =
             own.Exists(loss => loss.Kept == outage.Kept)
-            && own.TrueForAll(loss => loss.Outcome?.Kind is LossEnding.NothingLost);
+            && own.TrueForAll(loss => loss.Outcome?.Kind is LossEnding.NothingLost && loss.FindProof() is not null);
         return change with
         {
             Incident = outage with { HasOpenLoss = own.Exists(loss => loss.Outcome is null), IsLossless = isLossless },

@@ -41,11 +41,11 @@ internal static class ExportPolicy
         || writers.Any(writer => writer != only.Id);
 
     /// <summary>Checks whether a fenced server that was exported, or is being exported, needs another export.</summary>
-    /// <param name="commits">Its client transactions as counted now; null if they are unknown.</param>
+    /// <param name="work">Its client transactions as counted now; null if they are unknown.</param>
     /// <param name="exported">That count at the start of the former export.</param>
     /// <param name="hasFailed">True if the former export has ended, and is incomplete.</param>
-    public static bool IsDueAfterFence(long? commits, long? exported, bool hasFailed) =>
-        hasFailed || commits.MayBeAbove(exported);
+    public static bool IsDueAfterFence(WorkCount? work, WorkCount? exported, bool hasFailed) =>
+        hasFailed || work is null || work != exported;
 
     /// <summary>Checks whether the export of a fenced server is tried again at once.</summary>
     public static bool IsRepeated(int attempts, bool isComplete) => !isComplete && attempts < AttemptsMax;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Primacy.Incidents;
 using Primacy.Losses;
+using static Primacy.Assertions;
 
 namespace Primacy.Ledger;
 
@@ -52,11 +53,5 @@ internal static class LedgerInvariants
             !hasUnmergedExport || LossDescription.StepOf(loss) is not LossStep.Dismiss,
             "Rule 6: a dismissal is advised although an export exists"
         );
-    }
-
-    static void Require(bool condition, string message)
-    {
-        if (!condition)
-            throw new UnreachableException(message);
     }
 }

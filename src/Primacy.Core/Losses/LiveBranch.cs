@@ -135,8 +135,12 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 Revert = revert,
                 RecoveryTarget = target,
                 IsDisplacedByRestore = revert is not null || IsOlderCopy(view, primary, fork),
+                // Without a fork, the entry cannot show that it has unread WAL.
                 WasSynchronous =
-                    Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
+                    Split is null
+                    && end is { } at
+                    && (fork is not null || !IsBeyond(at))
+                    && Synchronous?.Covers(at, Instance, view, primary) is true,
             },
             Platform = view.Platform,
             Copies = new() { Holders = FindHolders(view, primary, revert, fork) },

@@ -93,7 +93,7 @@ internal sealed record LossCount
             Prepared =
             [
                 .. readings
-                    .Where(one => !readings.Exists(other => HasEndsOfPrepared(other, one)))
+                    .Where(one => !readings.Exists(other => HasEndsOfPrepared(other, one, readings)))
                     .SelectMany(one => one.Prepared)
                     .Distinct(),
             ],
@@ -134,14 +134,19 @@ internal sealed record LossCount
             : reading;
     }
 
-    /// <summary>Checks for an export that has read further, and so shows which ones have stayed prepared.</summary>
-    static bool HasEndsOfPrepared(LossReading later, LossReading earlier) =>
-        later.Source is ReadingSource.Export
-        && (
-            later.To > earlier.To
-                ? later.Commits >= earlier.Commits
-                : later.ReachesEnd && later.Commits > earlier.Commits
-        );
+    /// <summary>
+    /// Checks for a reading that has read further, and shows which transactions have stayed prepared. An export names
+    /// them. The count of a split includes them, so none is left if its furthest reading has counted nothing.
+    /// </summary>
+    static bool HasEndsOfPrepared(LossReading later, LossReading earlier, List<LossReading> all) =>
+        later switch
+        {
+            { Source: ReadingSource.Export } when later.To > earlier.To => later.Commits >= earlier.Commits,
+            { Source: ReadingSource.Export } => later.ReachesEnd && later.Commits > earlier.Commits,
+            { Source: ReadingSource.Split, Commits: 0 } => later.To > earlier.To
+                && all.TrueForAll(one => one is not { Source: ReadingSource.Split, Commits: > 0 } || later.To > one.To),
+            _ => false,
+        };
 
     /// <summary>A reading that has failed before its first commit does not show that there is none.</summary>
     static bool HasEvidence(LossReading reading) => reading is not { Commits: 0, To: null, ReachesEnd: false };

@@ -14,18 +14,31 @@ internal static class LossEvidence
     {
         if (loss.IsMerged)
             return loss.IsExact ? loss.ToMergeOutcome() : null;
-        var proof = loss switch
+        var text = loss switch
         {
             { IsCounted: true } or { HasUncountedCommit: true } or { Count.Prepared.Count: > 0 } => null,
+            _ when loss.FindProof() is { } proof => $"Nothing was lost: {proof}.",
+            // A session that does not wait for a standby may have committed in WAL that was not read.
+            { UncountedBytes: > 0 } => null,
+            { IsOfRestore: false, Branch.WasSynchronous: true, Branch.LowestSetting: CommitSetting.Remote } =>
+                $"No synchronous commit of {loss.Instance} was lost, and Primacy has found no other.",
+            _ => null,
+        };
+        return text is null ? null : new(LossEnding.NothingLost, text);
+    }
+
+    /// <summary>
+    /// Returns the evidence that a branch without known commits has none; null if there is none. Settings are not
+    /// such evidence, because a session can lower synchronous_commit for itself.
+    /// </summary>
+    public static string? FindProof(this Loss loss) =>
+        loss switch
+        {
             { MayBeSwitchover: true, Branch.IsShutdownAtFork: true } =>
                 $"{loss.Kept} has all WAL up to the shutdown of {loss.Instance}",
             { IsExact: true } => $"{loss.Instance} has no commit after the fork",
-            { IsOfRestore: false, Branch.WasSynchronous: true, Branch.LowestSetting: CommitSetting.Remote } =>
-                $"commits on {loss.Instance} were synchronous",
             _ => null,
         };
-        return proof is null ? null : new(LossEnding.NothingLost, $"Nothing was lost: {proof}.");
-    }
 
     /// <summary>Returns the end of an incident whose known commits are merged.</summary>
     public static LossOutcome ToMergeOutcome(this Loss loss)

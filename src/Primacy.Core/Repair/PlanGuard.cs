@@ -59,7 +59,10 @@ internal sealed class PlanGuard(
         if (run.Step.Kind is PlanStepKind.Rejoin)
             return PlanValidator.BeforeRejoin(Plan, view);
         var changed = PlanValidator.BeforeFence(Plan, view, assessment, incidents);
-        return changed.Count == 0 ? null : $"The plan is no longer valid. {string.Join(" ", changed)}";
+        return changed.Count == 0
+            ? null
+            : $"The plan is no longer valid. {string.Join(" ", changed)} To see the current one, run "
+                + $"'primacy plan {view.Cluster}'.";
     }
 
     string? FindMissingPermission() => RepairGate.CheckPermission(view.Cluster, context)?.Reason;

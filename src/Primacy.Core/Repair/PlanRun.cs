@@ -7,9 +7,6 @@ namespace Primacy.Repair;
 /// <param name="Record">The part that the journal has.</param>
 internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun Record)
 {
-    /// <summary>A worker takes a step at least every second.</summary>
-    static TimeSpan StepGapMax => TimeSpan.FromSeconds(2.5);
-
     /// <summary>The index of the current step.</summary>
     public int Index { get; init; }
 
@@ -108,8 +105,7 @@ internal sealed record PlanRun(RepairPlan Plan, PlanApproval Approval, RepairRun
     /// </summary>
     public PlanRun At(DateTimeOffset now)
     {
-        var gap = now - SteppedAt;
-        var skipped = gap - new TimeSpan(Math.Clamp(gap.Ticks, 0, StepGapMax.Ticks));
+        var skipped = now - SteppedAt - ObservedTime.Between(SteppedAt, now, ObservedTime.UsualGapMax);
         return this with
         {
             SteppedAt = now,
@@ -164,7 +160,7 @@ internal abstract record PlanEffect
 
     /// <summary>Carries out the current step, other than the last one.</summary>
     /// <param name="Lost">The client transactions of the loser; null unless they are counted for this step.</param>
-    public sealed record CarryOut(long? Lost = null) : PlanEffect;
+    public sealed record CarryOut(WorkCount? Lost = null) : PlanEffect;
 
     /// <summary>
     /// Makes the routers serve the clients from the repaired servers. It fails with what is still missing, or with
@@ -172,21 +168,6 @@ internal abstract record PlanEffect
     /// </summary>
     /// <param name="IsContinued">True if the servers have been whole since the last such effect.</param>
     public sealed record RestoreRouters(bool IsContinued) : PlanEffect;
-}
-
-/// <summary>The end of a <see cref="PlanEffect"/>, which is an input of the next step.</summary>
-internal sealed record PlanEffectResult(bool IsDone, string Outcome = "")
-{
-    /// <summary>True for a failure that has changed nothing, and that the end of a partition may cure.</summary>
-    public bool IsPassing { get; init; }
-
-    /// <summary>The position at which a fence has blocked writes; null if the server has ended.</summary>
-    public Lsn? StoppedAt { get; init; }
-
-    /// <summary>The plan with the pods that a fence has deleted; null for other effects.</summary>
-    public RepairPlan? Plan { get; init; }
-
-    public static PlanEffectResult Of(string? objection) => new(objection is null, objection ?? "");
 }
 
 /// <summary>What a step of the state machine needs to know about plans.</summary>
@@ -201,7 +182,7 @@ internal sealed record PlanInputs
     public PlanRun? Approved { get; init; }
 
     /// <summary>The result of the pending effect; null while it has none.</summary>
-    public PlanEffectResult? Result { get; init; }
+    public StepResult? Result { get; init; }
 
     /// <summary>The recording of the loser's WAL; null if it has not started.</summary>
     public PlanRecording? Recording { get; init; }

@@ -63,6 +63,9 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         switch (Run.Stage)
         {
+            case not PlanStage.Ended when inputs.Plan.IsRemoved:
+                EndWithCluster();
+                break;
             case PlanStage.Waiting:
                 AwaitLastingResult();
                 break;
@@ -84,7 +87,21 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
         }
     }
 
-    void Apply(PlanEffect effect, PlanEffectResult result)
+    /// <summary>No poll will come. A change that is under way is awaited, because half a rejoin is worse.</summary>
+    void EndWithCluster()
+    {
+        if (Run is { Pending: PlanEffect.CarryOut, Step.IsGuarded: true })
+            return;
+        var reason =
+            $"{Record.Cluster} is no longer monitored. Monitor it again, or make sure by hand that {Record.Loser} "
+            + $"becomes a standby of {Record.Keep}.";
+        if (Run.Stage is PlanStage.Acting)
+            Finish(new(false, reason));
+        else
+            Refuse(reason);
+    }
+
+    void Apply(PlanEffect effect, StepResult result)
     {
         if (effect is PlanEffect.CheckRejoin)
             ApplyWait(result.IsDone ? null : result.Outcome);
@@ -103,7 +120,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     {
         if ((Plan.LossLimit, Run.StoppedAt) is not ({ } limit, { } position))
             Enter(PlanStage.Checking);
-        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { } lost)
+        else if (PlanValidator.CountLoss(Plan.Case, View, position) is { Commits: var lost })
             GoOnUnless(
                 lost > limit ? $"Client transactions on {Record.Loser}: {lost}, but the plan allows {limit}." : null,
                 PlanStage.Checking
@@ -174,7 +191,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Begin(new PlanEffect.CarryOut());
     }
 
-    void ApplyToStep(PlanEffectResult result)
+    void ApplyToStep(StepResult result)
     {
         if (result.IsDone && Run.Step.Kind is PlanStepKind.Fence)
             Run = Run with { StoppedAt = result.StoppedAt, Plan = result.Plan ?? Plan };
@@ -205,11 +222,6 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
 
     void Verify()
     {
-        if (inputs.Plan.IsRemoved)
-        {
-            Finish(new(false, $"{Record.Cluster} is no longer monitored."));
-            return;
-        }
         if (View.At < Run.Since || View.At == Run.Verification.At)
             return;
         var verification = Run.Verification.Next(Plan, inputs);
@@ -227,7 +239,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
             Begin(new PlanEffect.CheckFences(Record.FenceMethods));
     }
 
-    void ApplyToVerification(PlanEffect effect, PlanEffectResult result)
+    void ApplyToVerification(PlanEffect effect, StepResult result)
     {
         switch (effect, result.IsDone)
         {
@@ -253,7 +265,7 @@ internal sealed partial class PlanSteps(PlanRun run, RepairInputs inputs, DateTi
     /// Ends the current step. The failure of one that changes no server prevents a rejoin, but waiting for the result
     /// does no harm.
     /// </summary>
-    void Finish(PlanEffectResult result)
+    void Finish(StepResult result)
     {
         var (state, how) = result.IsDone ? (RepairStepState.Done, "is done") : (RepairStepState.Failed, "has failed");
         Write(step => step with { State = state, EndedAt = now, Outcome = result.Outcome }, $"{how}: {result.Outcome}");

@@ -79,13 +79,13 @@ internal static class PlanValidator
     }
 
     /// <summary>Returns the client transactions of the losing primary; null unless counted up to a position.</summary>
-    public static long? CountLoss(RepairCase repairCase, ClusterView view, Lsn upTo) =>
+    public static WorkCount? CountLoss(RepairCase repairCase, ClusterView view, Lsn upTo) =>
         view[repairCase.Loser.Instance] is { } loser
         && view[repairCase.Keep.Instance] is { } keep
         && view.WalComparisonOf(loser, keep)?.OneWrote is { } counts
         && counts.From <= repairCase.Fork
         && counts.To >= upTo
-            ? counts.ClientCommits
+            ? new(counts.ClientCommits, counts.LastCommitAt)
             : null;
 
     /// <summary>Checks that a member has just answered as a primary on a timeline, and accepts writes.</summary>

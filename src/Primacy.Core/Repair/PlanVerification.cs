@@ -50,7 +50,7 @@ internal sealed record PlanVerification
     /// the loser again, so that the next plan can be approved.
     /// </summary>
     /// <param name="since">The start of the wait.</param>
-    public PlanEffectResult? FindResult(RepairPlan plan, ClusterView view, DateTimeOffset since, TimeSpan timeout)
+    public StepResult? FindResult(RepairPlan plan, ClusterView view, DateTimeOffset since, TimeSpan timeout)
     {
         // A failover during the wait for pgpool is a new event, and must not disarm automation for it.
         if (WereServersWhole && IncidentEndedAt is not null && view.Primaries.Any(IsPromotedSince))

@@ -167,14 +167,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 facts.Readiness!.At
             );
 
-    bool IsNeeded(RepairRequirement requirement) =>
-        requirement.Name switch
-        {
-            // Every poll has a newer answer for these.
-            "manager" or "members" or "space" => false,
-            "rows" => facts.SavesRows || !requirement.IsOptional,
-            _ => !requirement.IsOptional || requirement.HasFailed,
-        };
+    /// <summary>Every poll has a newer answer for the managers, the members and the space.</summary>
+    static bool IsNeeded(RepairRequirement requirement) =>
+        requirement is { IsOptional: false, Name: not ("manager" or "members" or "space") };
 
     /// <summary>Undeclared members and those that do not respond have alerts of their own.</summary>
     IEnumerable<ProtectionGap> OfMembers()
@@ -291,8 +286,8 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         select new ProtectionGap(
             "senders",
             $"Lost rows are not saved, because {primary.Id} has too few WAL senders: Primacy takes one only if "
-                + $"{RecordingNeed.SpareSenders} stay free beside those of the standbys. Set max_wal_senders to at "
-                + $"least {needed} on all members, and restart them, the standbys first."
+                + $"{RecordingNeed.SpareSenders} stay free beside those of the standbys. "
+                + PlatformAdvice.RaiseWalSenders(View.Platform, needed!.Value)
         )
         {
             IsRequired = true,

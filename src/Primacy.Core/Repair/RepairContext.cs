@@ -40,8 +40,7 @@ internal sealed record RepairContext(RepairMode Mode, RepairOptions Options)
 
     public StandingOrder? Order { get; init; }
 
-    /// <summary>The last promotion whose gap in the sequences is complete; null if there is none.</summary>
-    public Promotion? LastGap { get; init; }
+    public StoredGaps Gaps { get; init; }
 
     /// <summary>The plan that is being carried out; null if there is none.</summary>
     public RunningPlan? Running { get; init; }

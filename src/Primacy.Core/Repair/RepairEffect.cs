@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -25,7 +26,7 @@ internal sealed record RepairEffect(
     public PlanApproval? Repeats { get; init; }
 
     /// <summary>The client transactions that an export has to contain; null if they are not counted.</summary>
-    public long? Commits { get; init; }
+    public WorkCount? Work { get; init; }
 
     /// <summary>The pods of pgpool that it inspects or deletes.</summary>
     public EquatableArray<string> Pods { get; init; }

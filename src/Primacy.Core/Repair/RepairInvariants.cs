@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Primacy.Topology;
+using static Primacy.Assertions;
 
 namespace Primacy.Repair;
 
@@ -33,7 +34,7 @@ internal static class RepairInvariants
     {
         var context = inputs.Context;
         Require(
-            !effect.IsVerified
+            effect is { IsVerified: false, Plan: null }
                 || (
                     effect.Keep is { } keep
                     && keep.Instance != effect.Server.Instance
@@ -54,6 +55,12 @@ internal static class RepairInvariants
             effect is not { Authority: RepairAuthority.Automation, Plan: { Rejoins: true, NeedsRows: false } },
             "Invariant 6: automation rejoins a server without its rows."
         );
+        Require(
+            effect.Action is not RepairAction.AttachStandby
+                || inputs.View[effect.Server.Instance]?.State
+                    is { Role: ServerRole.Standby, Upstream.IsStreaming: true },
+            "Invariant 12: a member that does not stream is attached."
+        );
     }
 
     static void AssertPrepared(PlanRun run)
@@ -68,11 +75,5 @@ internal static class RepairInvariants
             run.Step.Kind is not PlanStepKind.Rejoin || run.Record.Fences.Any(),
             "Invariant 7: a server is rejoined without a verified fence."
         );
-    }
-
-    static void Require(bool condition, string message)
-    {
-        if (!condition)
-            throw new UnreachableException(message);
     }
 }

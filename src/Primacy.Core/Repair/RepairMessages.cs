@@ -82,6 +82,7 @@ internal static class RepairMessages
                 RouterAction,
                 result.Text
             ),
+            RepairAction.AwaitPromotion => new(SequencesAction, result.Text),
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),

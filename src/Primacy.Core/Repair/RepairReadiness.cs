@@ -95,9 +95,6 @@ internal sealed record RepairRequirement(string Name, bool IsMet, string Detail)
     /// <summary>True if a repair works without it, but takes longer or leaves work to the operator.</summary>
     public bool IsOptional { get; init; }
 
-    /// <summary>True if it is configured, was tried, and does not work.</summary>
-    public bool HasFailed { get; init; }
-
     /// <summary>True if clients can pass a fence while it is not met, although the fence can be set.</summary>
     public bool AdmitsWrites { get; init; }
 

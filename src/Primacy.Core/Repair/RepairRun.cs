@@ -127,13 +127,31 @@ internal sealed record RepairRun
             ? $"at step {number + 1}, {step.Title}: it is unknown whether it was completed. The action was: "
                 + step.Action.TrimEnd('.')
             : $"after step {done} of {Steps.Count}: no step was in progress";
+        var byHand = DescribeManualRejoin();
         var next = IsAutomatic
-            ? $"If {Loser} still runs as a primary, Primacy tries again with a new plan. Otherwise check its state."
-            : "It is not resumed: check the current state and request a new plan.";
+            ? $"If {Loser} still runs as a primary, Primacy tries again with a new plan."
+                + (byHand ?? " Otherwise check its state.")
+            : $"It is not resumed: check the current state and request a new plan.{byHand}";
         var outcome = IsVerifying
             ? "Interrupted while it waited for the result; all steps before were carried out. Check the current state."
             : $"Interrupted {where}. {next}";
         return AsEnded(RepairRunState.Interrupted, now, outcome + RemainingEffects);
+    }
+
+    /// <summary>
+    /// Returns a sentence with a leading space if the run may have left its loser stopped; otherwise null. Primacy does
+    /// not repeat a command, because the first one may have outlived the service.
+    /// </summary>
+    string? DescribeManualRejoin()
+    {
+        var mayBeStopped = Steps.Any(step => step is { MayStopServer: true, State: not RepairStepState.Waiting });
+        if (!mayBeStopped || IsDone("rejoin"))
+            return null;
+        var saving = IsDone("complete-branch") ? "" : "copy its data directory, ";
+        return $" If {Loser} is stopped, no plan can start it: wait until no command of this repair runs there, "
+            + $"{saving}and rejoin it by hand.";
+
+        bool IsDone(string slug) => Steps.Any(step => step.Slug == slug && step.State is RepairStepState.Done);
     }
 
     /// <summary>Returns the run as ended by a step, with what that leaves in effect.</summary>
@@ -189,6 +207,9 @@ internal sealed record RepairRunStep(string Slug, string? Method, string Action)
 
     /// <summary>The result as a sentence; null until the step has ended.</summary>
     public string? Outcome { get; init; }
+
+    /// <summary>True if nothing starts the server again after an interruption, unlike a pod or Patroni.</summary>
+    public bool MayStopServer => this is { Slug: "fence" or "rejoin", Method: "command" };
 
     public string Title => Method is null ? Slug : $"{Slug} ({Method})";
 

@@ -31,8 +31,11 @@ internal sealed partial class RepairStateMachine
         if (begun is null && SequenceGaps.IsAwaited(View, member, Context.Options))
             Begin(new(RepairAction.AwaitPromotion, RepairAuthority.Automation, server));
         else if (
-            SequenceGaps.IsWanted(View, member.Id, Context.Options, last)
-            && SequenceGaps.FindPromotion(View, member.Id) != Context.LastGap
+            (last is null && SequenceGaps.IsUnfinished(View, member.Id, Context.Options, Context.Gaps))
+            || (
+                SequenceGaps.IsWanted(View, member.Id, Context.Options, last)
+                && SequenceGaps.FindPromotion(View, member.Id) != Context.Gaps.Completed
+            )
         )
             Begin(new(RepairAction.LeaveGap, RepairAuthority.Automation, server) { Gap = last?.Result.Gap ?? begun });
     }

@@ -51,11 +51,8 @@ internal sealed partial class RepairStateMachine
         )
         {
             _run = ended with { RepeatedAt = _now };
-            if (FindRepetition(ended) is { } effect && !RepairGate.Check(effect, Context, View).Any())
-            {
-                _pending.Add(effect);
-                _effects.Add(effect);
-            }
+            if (FindRepetition(ended) is { } effect)
+                Begin(effect);
         }
     }
 

@@ -213,7 +213,7 @@ internal sealed partial class RepairStateMachine
             return;
         RepairEffect export = new(RepairAction.Export, RepairAuthority.Automation, server, keep)
         {
-            Commits = side.ClientCommits,
+            Work = CountWork(side),
         };
         var last = Find(server).Last(RepairAction.Export);
         var isRetryDue = last is { Failures: > 0 and < ExportAttemptsMax } && _now - last.EndedAt >= ExportPause;
@@ -446,8 +446,11 @@ internal sealed partial class RepairStateMachine
 
     bool Covers(Attempt? attempt, SplitSide side) =>
         attempt?.Result.Effect is { } effect
-        && (effect.Commits ?? 0) >= (side.ClientCommits ?? 0)
+        && (CountWork(side) is not { } work || work == effect.Work)
         && HasSameKeep(effect);
+
+    static WorkCount? CountWork(SplitSide side) =>
+        side.ClientCommits is { } commits ? new(commits, side.LastCommitAt) : null;
 
     /// <summary>Another primary to keep may have another fork, and thus lack other rows.</summary>
     bool HasSameKeep(RepairEffect effect) => FindOpenPrimary() is not { } keep || keep == effect.Keep;

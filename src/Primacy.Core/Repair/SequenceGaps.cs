@@ -35,6 +35,20 @@ internal static class SequenceGaps
                 : CanContinue(last.Result) && FindAge(view, member) < RetryTime
         );
 
+    /// <summary>Checks for a gap that was planned, and is not complete. A new service continues it.</summary>
+    public static bool IsUnfinished(ClusterView view, InstanceId member, RepairOptions options, StoredGaps stored) =>
+        options.SequenceGap > 0
+        && FindAge(view, member) < RetryTime
+        && FindOrigin(view, member) is { } origin
+        && stored.Planned.Contains(origin)
+        && FindPromotion(view, member) != stored.Completed;
+
+    /// <summary>Returns the origin of a primary's gap; null if the member does not respond as a primary.</summary>
+    public static GapOrigin? FindOrigin(ClusterView view, InstanceId member) =>
+        view[member]?.State is { Role: ServerRole.Primary, RecoveryEnd: { } end } state
+            ? new(member, state.StartedAt, end)
+            : null;
+
     /// <summary>Checks for a standby whose promotion is to be awaited, so that its gap precedes the clients.</summary>
     public static bool IsAwaited(ClusterView view, Member member, RepairOptions options) =>
         options.SequenceGap > 0 && member.State is { Role: ServerRole.Standby } && MayTakeOver(view, member.Id);
@@ -109,6 +123,19 @@ internal static class SequenceGaps
 /// <summary>A promotion, which a restart of the service or of the server does not change.</summary>
 /// <param name="SeenAt">The time at which the member was first observed as a primary.</param>
 internal sealed record Promotion(InstanceId Instance, DateTimeOffset SeenAt);
+
+/// <summary>
+/// The state of a member for which a gap is planned. It is known before the promotion, and a standby that replays more
+/// WAL needs another plan.
+/// </summary>
+/// <param name="StartedAt">The start of its postmaster.</param>
+/// <param name="RecoveryEnd">The position at which it is promoted.</param>
+internal sealed record GapOrigin(InstanceId Instance, DateTimeOffset StartedAt, Lsn RecoveryEnd);
+
+/// <summary>The gaps of a cluster, as far as they outlast a restart of the service.</summary>
+/// <param name="Completed">The last promotion whose gap is complete; null if there is none.</param>
+/// <param name="Planned">The last gap of each member whose <see cref="GapProgress.Ends"/> are stored.</param>
+internal readonly record struct StoredGaps(Promotion? Completed, EquatableArray<GapOrigin> Planned);
 
 /// <summary>The work of the earlier attempts at the gap of one promotion.</summary>
 /// <param name="Finished">The databases that need no further attempt.</param>

@@ -45,7 +45,7 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
 
         bool IsOwn(RepairTarget target) =>
             (target.Instance, target.StartedAt) == (recording.Wal.Instance, recording.StartedAt)
-            && !(state.Streams.GetValueOrDefault(target)?.Since >= revert?.At);
+            && (state.Streams.GetValueOrDefault(target)?.Since).MayBeBelow(revert?.At);
     }
 
     RecordingStep? DecideAbandoned(StoredRecording recording)

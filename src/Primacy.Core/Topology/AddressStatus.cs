@@ -143,7 +143,7 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     static bool IsCurrent(AddressReport report, ClusterView view) =>
         report.At is { } at
         && (view.At - at).Duration() <= AgeMax
-        && !(view.Primaries is [var primary] && at < AppearedAt(primary));
+        && (view.Primaries is not [var primary] || AppearedAt(primary).MayBeAtMost(at));
 
     /// <summary>
     /// Returns the time at which Primacy has seen a primary start or be promoted; null if it has not.
@@ -151,7 +151,7 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     public static DateTimeOffset? AppearedAt(Member primary) =>
         primary.LastKnown switch
         {
-            { RoleChanged: true } known when !(known.RoleSince < known.StartObservedAt) => known.RoleSince,
+            { RoleChanged: true } known when known.StartObservedAt.MayBeAtMost(known.RoleSince) => known.RoleSince,
             { PreviousPostmasterSeenAt: not null } known => known.StartObservedAt,
             _ => null,
         };

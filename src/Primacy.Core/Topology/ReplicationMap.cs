@@ -133,7 +133,10 @@ internal sealed class ReplicationMap
     /// </summary>
     static bool IsOutdated(Member upstream, StandbyLink link, Member standby) =>
         standby.LastKnown is { } seen
-        && (seen.System != upstream.State!.System || (seen.Role is ServerRole.Primary && !(link.ReplayLsn > seen.Lsn)));
+        && (
+            seen.System != upstream.State!.System
+            || (seen.Role is ServerRole.Primary && link.ReplayLsn.MayBeAtMost(seen.Lsn))
+        );
 
     Member? FindUpstream(Node standby)
     {

@@ -103,11 +103,18 @@ internal sealed record TransactionCounts(
 
     /// <summary>Checks that no client has committed between two times of the server's clock.</summary>
     public bool HasPaused(DateTimeOffset from, DateTimeOffset until) =>
-        !(LastCommitAt > from && FirstCommitAt < until)
+        LastCommitAt.MayBeAtMost(from)
+        || FirstCommitAt.MayBeAtLeast(until)
         || (ResumedAt >= until && ResumedAt - LongestPause <= from)
         // A quiet application may have paused for longer at another time.
         || Newest.Zip(Newest.Skip(1)).Any(pair => pair.First.At <= from && pair.Second.At >= until);
 }
+
+/// <summary>
+/// The work of clients on a branch, for finding out whether it has changed. The number alone does not show that: it
+/// includes prepared transactions, so it stays when one is committed, and falls when one is rolled back.
+/// </summary>
+internal sealed record WorkCount(long Commits, DateTimeOffset? LastCommitAt);
 
 /// <summary>A commit as its session shows it while it waits for standbys.</summary>
 /// <param name="Transaction">Its ID; 0 for COMMIT PREPARED, whose session has none.</param>

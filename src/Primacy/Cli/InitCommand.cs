@@ -121,6 +121,7 @@ internal sealed class InitCommand(CommandCall call)
         await WriteFilesAsync(files, before, first, draft[name]);
         _changes.AddRange(draft.Changes);
         var script = await SetUpRolesAsync(survey, draft.Options, draft[name]);
+        await SetUpPatroniAsync(survey, draft.Options, draft[name]);
         var report = new InitReport(name, _changes.Count > 0, _changes, false, [], script?.Unneeded ?? []);
         if (IsDryRun)
             _screen.Section(
@@ -321,6 +322,22 @@ internal sealed class InitCommand(CommandCall call)
         _screen.Section("These sequences get no gap, so new rows can take the IDs of lost ones:", script.WithoutGap);
         _screen.Section("Privileges that init does not revoke:", script.Unneeded);
         return script;
+    }
+
+    async Task SetUpPatroniAsync(ClusterSurvey survey, WatchOptions options, ClusterOptions cluster)
+    {
+        if (
+            cluster is not { Repair: not RepairMode.Observe, Managers.Patroni: { } patroni }
+            || !survey.Primary.IsPrimary
+            || !options.Splits.PolicyOf(cluster).SavesRows
+            || !(Applies || IsDryRun || call.IsJson)
+        )
+            return;
+        using var setup = new PatroniSetup(patroni, call.Time);
+        var changes = await setup.RunAsync(Applies, call.Cancellation);
+        _changes.AddRange(changes);
+        if (Applies)
+            _screen.Section("These changes keep Patroni from deleting lost commits:", changes);
     }
 
     /// <summary>Returns the clusters of an existing file; null if that is invalid.</summary>

@@ -176,13 +176,10 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         where one.Name is "members" || !options.Splits.PolicyOf(cluster).IsReadOnly
         where one.Name is not "rejoin" || !member.Requirements.Any(other => other.Name is RejoinDryRun.Name)
         where one is not ({ Name: "host", IsOptional: true } or { Name: "rescue" })
-        let isNeeded = one.HasFailed
-            || one.Name is "members"
-            || (one.Name is "rows" && options.Splits.PolicyOf(cluster).ReadsRows)
         select one with
         {
             Name = one.Name is RejoinDryRun.Name ? "rejoin" : one.Name,
-            IsOptional = (one.IsOptional || isOff) && !isNeeded,
+            IsOptional = one.IsOptional || (isOff && one.Name is "record"),
         };
 
     /// <summary>A manager that is only late once is not reported.</summary>

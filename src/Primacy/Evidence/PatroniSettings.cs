@@ -33,6 +33,13 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
             RewindCorrections = [.. Section("postgresql").ListRewindCorrections()],
         };
 
+    /// <summary>
+    /// The settings under "postgresql" that delete data, and that can be turned off safely. Without pg_rewind they are
+    /// the only way in which an old primary rejoins, and pg_rewind without the hook would destroy its commits, too.
+    /// </summary>
+    public string[] NeedlessRemovals =>
+        Section("postgresql") is var section && section.IsOn("use_pg_rewind") ? section.ListRemovals() : [];
+
     public bool IsOn(string name) => Text(name)?.ToLowerInvariant() is "true" or "on" or "yes" or "1" or "quorum";
 
     /// <summary>A member's own file may turn on use_pg_rewind, so its absence here proves nothing.</summary>
@@ -41,13 +48,15 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
         List<string> corrections = [];
         if (Text("use_pg_rewind") is [_, ..] && !IsOn("use_pg_rewind"))
             corrections.Add("use_pg_rewind=true");
-        foreach (var cause in (string[])["rewind_failure", "diverged_timelines"])
-        {
-            if (IsOn($"remove_data_directory_on_{cause}"))
-                corrections.Add($"remove_data_directory_on_{cause}=false");
-        }
+        corrections.AddRange(ListRemovals().Select(name => $"{name}=false"));
         return corrections;
     }
+
+    string[] ListRemovals() =>
+        Array.FindAll<string>(
+            ["remove_data_directory_on_rewind_failure", "remove_data_directory_on_diverged_timelines"],
+            IsOn
+        );
 
     PatroniSettings Section(string name) =>
         new(

@@ -173,7 +173,7 @@ internal sealed class DivergenceReader(
         ForkWitness? FindWitness(ComparedServer side) =>
             fork is { IsKnown: true, HasDiverged: true }
             && (kept ?? Array.Find(servers, one => one != side)) is { } other
-                ? new(other.Settings, timeout)
+                ? new(other.Instance, other.Settings, fork.Position, timeout, time)
                 : null;
     }
 

@@ -77,4 +77,13 @@ internal abstract record FenceResult
 
     /// <summary>Something may have been changed, and it is unknown whether the server has stopped.</summary>
     public sealed record Unknown(string Reason) : FenceResult;
+
+    public StepResult ToStepResult() =>
+        this switch
+        {
+            Fenced fenced => StepResult.Done(fenced.Evidence) with { StoppedAt = fenced.StoppedAt },
+            Refused refused => StepResult.Failed($"Refused, nothing was changed: {refused.Reason}"),
+            Unknown unknown => StepResult.Failed($"It is unknown whether the server has stopped: {unknown.Reason}"),
+            _ => throw new System.Diagnostics.UnreachableException(),
+        };
 }

@@ -58,11 +58,13 @@ internal sealed record RejoinRequest(
     ObjectionCheck Objection
 )
 {
+    const string Outdated = "The approved action is no longer available. Check the settings under 'repair'.";
+
     /// <summary>
     /// Makes the last check before an action. Returns the result of the step if it must not be taken.
     /// </summary>
     public StepResult? FindRefusal(ActionAvailability action) =>
-        (action == Approved ? Objection() : "The approved action is no longer available.") is { } reason
+        (action == Approved ? Objection() : Outdated) is { } reason
             ? StepResult.Failed($"Refused, nothing was changed: {reason}")
             : null;
 }

@@ -1,5 +1,6 @@
 using Primacy.Incidents;
 using Primacy.Notifications.Muting;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -30,6 +31,13 @@ internal interface IRepairStore
 
     /// <summary>Returns the instructions for all clusters that have any.</summary>
     IReadOnlyList<RepairInstructions> GetInstructions();
+
+    /// <summary>Adds to the plan of a gap, and deletes the member's plan for another origin.</summary>
+    /// <param name="ends">The entries of <see cref="GapProgress.Ends"/> in one database, by OID.</param>
+    void AddGapEnds(string cluster, GapOrigin origin, string database, IReadOnlyDictionary<long, long> ends);
+
+    /// <summary>Returns the last gap that was planned for a member.</summary>
+    GapProgress GetGap(string cluster, InstanceId member);
 
     /// <summary>Returns the runs that have not ended, as last saved.</summary>
     IReadOnlyList<RepairRun> GetUnfinished();

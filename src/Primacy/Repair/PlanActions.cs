@@ -4,6 +4,7 @@ using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Saving.Exporting;
 using Primacy.Saving.Recording;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -44,7 +45,7 @@ internal sealed class PlanActions(
     /// <summary>Returns a result whatever fails, unless the service ends.</summary>
     /// <param name="cancellation">Ends this effect.</param>
     /// <param name="stop">Ends the service.</param>
-    public async Task<PlanEffectResult> RunAsync(
+    public async Task<StepResult> RunAsync(
         PlanRun run,
         PlanEffect effect,
         ClusterSnapshot origin,
@@ -58,10 +59,10 @@ internal sealed class PlanActions(
         {
             return effect switch
             {
-                PlanEffect.CheckRejoin(var rejoin) => PlanEffectResult.Of(
+                PlanEffect.CheckRejoin(var rejoin) => StepResult.Of(
                     await tools.RejoinerOf(rejoin).FindWaitReasonAsync(Plan.Case.Loser, Plan.Case.Keep, end.Token)
                 ),
-                PlanEffect.CheckFences(var methods) => PlanEffectResult.Of(await FindBreachAsync(methods, end.Token)),
+                PlanEffect.CheckFences(var methods) => StepResult.Of(await FindBreachAsync(methods, end.Token)),
                 PlanEffect.CarryOut(var lost) => await CarryOutAsync(run.Step, lost, end.Token),
                 PlanEffect.RestoreRouters(var isContinued) => await RestoreRoutersAsync(isContinued, end.Token),
                 _ => throw new System.Diagnostics.UnreachableException(),
@@ -76,9 +77,6 @@ internal sealed class PlanActions(
     }
 
     public ValueTask DisposeAsync() => _recording?.DisposeAsync() ?? ValueTask.CompletedTask;
-
-    static PlanEffectResult ResultOf(StepResult result) =>
-        new(result.IsDone, result.Outcome) { IsPassing = result.IsPassing };
 
     PlanGuard ReadGuard()
     {
@@ -105,7 +103,7 @@ internal sealed class PlanActions(
         return null;
     }
 
-    async Task<PlanEffectResult> CarryOutAsync(PlanStep step, long? lost, CancellationToken stop)
+    async Task<StepResult> CarryOutAsync(PlanStep step, WorkCount? lost, CancellationToken stop)
     {
         var loser = Plan.Case.Loser;
         using var turn = _run.Claims(loser.Instance) ? await tools.Turns.EnterAsync(loser, stop) : null;
@@ -114,12 +112,12 @@ internal sealed class PlanActions(
         {
             return step.Kind switch
             {
-                PlanStepKind.KeepBranch => ResultOf(await RecordAsync(deadline.Token)),
+                PlanStepKind.KeepBranch => await RecordAsync(deadline.Token),
                 PlanStepKind.Fence => await FenceAsync(step, deadline.Token),
-                PlanStepKind.MoveRouter => ResultOf(await MoveRouterAsync(stop)),
-                PlanStepKind.CountRows => ResultOf(await CountRowsAsync(lost, stop)),
-                PlanStepKind.CompleteBranch => ResultOf(await CompleteAsync(deadline.Token)),
-                PlanStepKind.Rejoin => ResultOf(await RejoinAsync(step, stop)),
+                PlanStepKind.MoveRouter => await MoveRouterAsync(stop),
+                PlanStepKind.CountRows => await CountRowsAsync(lost, stop),
+                PlanStepKind.CompleteBranch => await CompleteAsync(deadline.Token),
+                PlanStepKind.Rejoin => await RejoinAsync(step, stop),
                 _ => throw new System.Diagnostics.UnreachableException(),
             };
         }
@@ -159,16 +157,16 @@ internal sealed class PlanActions(
             : StepResult.Done($"Saved up to {recording.FlushedLsn} in {recording.Directory}; saving continues.");
     }
 
-    async Task<PlanEffectResult> FenceAsync(PlanStep step, CancellationToken stop)
+    async Task<StepResult> FenceAsync(PlanStep step, CancellationToken stop)
     {
         if (tools.FindFence(step.Method) is not { } fence)
-            return new(false, $"The fence '{step.Method}' is no longer available.");
+            return new(false, $"The fence '{step.Method}' is no longer available. Request a new plan.");
         if (
             Plan.Case.Pods is not null
             && fence.Effect is FenceEffect.RestartsServer
             && await new KeptPodWait(tools.Lookup!, time).WaitAsync(Plan.Case.Keep, stop) is { } reason
         )
-            return ResultOf(StepResult.Of(new FenceResult.Refused(reason)));
+            return new FenceResult.Refused(reason).ToStepResult();
         // A server whose power is cut sends no more WAL, so the recording has to catch up first.
         if (_run.StoppedAt is not null)
             _recorded = await _recording!.CompleteAsync(_run.StoppedAt, stop);
@@ -188,11 +186,7 @@ internal sealed class PlanActions(
         var result = await fence.FenceAsync(request, stop);
         if (result is FenceResult.Fenced && fence.Effect is FenceEffect.BlocksWrites)
             feed.Report(Run.Cluster, new(Plan.Case.Loser.Instance, time.GetUtcNow()));
-        return ResultOf(StepResult.Of(result)) with
-        {
-            StoppedAt = (result as FenceResult.Fenced)?.StoppedAt,
-            Plan = Plan,
-        };
+        return result.ToStepResult() with { Plan = Plan };
 
         // A pgpool in a pod that does not follow is restarted at the end of the plan.
         async Task<StepResult> TryMoveAsync() => await MoveRouterAsync(stop) with { IsDone = true };
@@ -202,11 +196,11 @@ internal sealed class PlanActions(
         tools.Router!.PointToAsync(Newest.View, Plan.Case.Keep.Instance, FindCurrentObjection, stop);
 
     /// <summary>Missing rows only stop a plan that needs them, because the recording has the data.</summary>
-    async Task<StepResult> CountRowsAsync(long? lost, CancellationToken stop)
+    async Task<StepResult> CountRowsAsync(WorkCount? lost, CancellationToken stop)
     {
         var divergences = tools.Divergences;
         // Without rows to merge, no key can clash, and probes leave no time for a precaution.
-        var sequences = lost == 0 && Options.HasSplitProbes ? null : await MoveSequencesAsync(stop);
+        var sequences = lost?.Commits == 0 && Options.HasSplitProbes ? null : await MoveSequencesAsync(stop);
         var saved = await ExportRowsAsync(lost, stop);
         if (saved is not null)
             log.Write(Newest, Plan.Case.Loser.Instance, saved);
@@ -247,8 +241,8 @@ internal sealed class PlanActions(
     }
 
     /// <summary>Returns null if clients can still write, or have written nothing.</summary>
-    async Task<SavedRows?> ExportRowsAsync(long? lost, CancellationToken stop) =>
-        tools.Rows is null || _run.StoppedAt is null || lost == 0
+    async Task<SavedRows?> ExportRowsAsync(WorkCount? lost, CancellationToken stop) =>
+        tools.Rows is null || _run.StoppedAt is null || lost?.Commits == 0
             ? null
             : await tools.Rows.SaveLoserAsync(Plan.Case.Loser, Plan.Case.Keep, lost).WaitAsync(stop);
 
@@ -265,7 +259,7 @@ internal sealed class PlanActions(
             .RejoinerOf(step)
             .RejoinAsync(new(Plan.Case.Loser, Plan.Case.Keep, step.Availability!, FindCurrentObjection), stop);
 
-    Task<PlanEffectResult> RestoreRoutersAsync(bool isContinued, CancellationToken stop)
+    Task<StepResult> RestoreRoutersAsync(bool isContinued, CancellationToken stop)
     {
         _routers ??= new(
             Plan,

@@ -9,7 +9,7 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>The instructions of operators for future repairs of a cluster, and its last gap.</summary>
+/// <summary>The instructions of operators for future repairs of a cluster, and its last gaps.</summary>
 internal sealed record RepairInstructions(string Cluster)
 {
     /// <summary>The key of the incident that must not be repaired automatically; null if there is none.</summary>
@@ -25,8 +25,7 @@ internal sealed record RepairInstructions(string Cluster)
 
     public StandingOrder? Order { get; init; }
 
-    /// <inheritdoc cref="RepairContext.LastGap"/>
-    public Promotion? LastGap { get; init; }
+    public StoredGaps Gaps { get; init; }
 
     public RepairInstructions WithVeto(string incident, string by) =>
         this with
@@ -43,7 +42,7 @@ internal sealed record RepairInstructions(string Cluster)
         entry switch
         {
             { EndedOrder: { } order } => known => known.Without(order),
-            { CompletedGap: { } promotion } => known => known with { LastGap = promotion },
+            { CompletedGap: { } promotion } => known => known with { Gaps = known.Gaps with { Completed = promotion } },
             _ => null,
         };
 }
@@ -153,6 +152,23 @@ internal sealed partial class RepairLog(
                 && saved.Incident == split.Key
                 && saved.Rows.IsComplete;
     }
+
+    /// <inheritdoc cref="IRepairStore.AddGapEnds"/>
+    public void AddGapEnds(string cluster, GapOrigin origin, string database, IReadOnlyDictionary<long, long> ends)
+    {
+        store.AddGapEnds(cluster, origin, database, ends);
+        lock (_gate)
+        {
+            var known = InstructionsFor(cluster);
+            var others = known.Gaps.Planned.Where(one => one.Instance != origin.Instance);
+            var gaps = known.Gaps with { Planned = [.. others, origin] };
+            _instructions = Instructions.SetItem(cluster, known with { Gaps = gaps });
+        }
+    }
+
+    /// <summary>Returns the progress of a gap that an earlier process has begun, or that of a new one.</summary>
+    public GapProgress ReadGap(string cluster, GapOrigin origin) =>
+        InstructionsFor(cluster).Gaps.Planned.Contains(origin) ? store.GetGap(cluster, origin.Instance) : new();
 
     /// <summary>Saves a run before it becomes visible.</summary>
     public void Write(RepairRun run, string action, string text)

@@ -261,6 +261,23 @@ internal static class JournalSchema
             ALTER TABLE repair_instruction ADD COLUMN gap_instance TEXT;
             ALTER TABLE repair_instruction ADD COLUMN gap_promoted_at TEXT;
             """,
+        """
+            CREATE TABLE gap (
+                cluster TEXT NOT NULL,
+                instance TEXT NOT NULL,
+                started_at TEXT NOT NULL,
+                recovery_end TEXT NOT NULL,
+                PRIMARY KEY (cluster, instance)
+            ) STRICT, WITHOUT ROWID;
+            CREATE TABLE gap_end (
+                cluster TEXT NOT NULL,
+                instance TEXT NOT NULL,
+                database_name TEXT NOT NULL,
+                sequence_oid INTEGER NOT NULL,
+                last_number INTEGER NOT NULL,
+                PRIMARY KEY (cluster, instance, database_name, sequence_oid)
+            ) STRICT, WITHOUT ROWID;
+            """,
     ];
 
     public static int Newest => FirstReleased + Migrations.Length;

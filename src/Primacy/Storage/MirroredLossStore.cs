@@ -187,7 +187,7 @@ internal sealed partial class MirroredLossStore(
         try
         {
             var incident = StoredIncident.Read(File.ReadAllText(file));
-            if (!(mayExpire && time.GetUtcNow() - incident.ResolvedAt > JournalRetention.History))
+            if (!mayExpire || (time.GetUtcNow() - incident.ResolvedAt).MayBeAtMost(JournalRetention.History))
                 return incident;
             File.Delete(file);
         }

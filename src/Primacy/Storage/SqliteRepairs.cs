@@ -1,7 +1,9 @@
+using System.Collections.Immutable;
 using Microsoft.Data.Sqlite;
 using Primacy.Incidents;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Topology;
 
 namespace Primacy.Storage;
 
@@ -51,8 +53,60 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             AuditRows.Insert(connection, entry);
         });
 
-    public IReadOnlyList<RepairInstructions> GetInstructions() =>
-        file.Query(
+    public void AddGapEnds(string cluster, GapOrigin origin, string database, IReadOnlyDictionary<long, long> ends) =>
+        file.Write(connection =>
+        {
+            var (member, startedAt, recoveryEnd) = origin;
+            var isNew =
+                connection.Execute(
+                    $"""
+                    INSERT INTO gap (cluster, instance, started_at, recovery_end)
+                    VALUES ({cluster}, {member}, {startedAt}, {recoveryEnd})
+                    ON CONFLICT (cluster, instance) DO UPDATE
+                    SET started_at = excluded.started_at, recovery_end = excluded.recovery_end
+                    WHERE (started_at, recovery_end) <> (excluded.started_at, excluded.recovery_end)
+                    """
+                ) > 0;
+            if (isNew)
+                connection.Execute($"DELETE FROM gap_end WHERE cluster = {cluster} AND instance = {member}");
+            // One statement, because the draws of thousands of sequences wait for it.
+            var pairs = string.Join(',', ends.Select(one => FormattableString.Invariant($"[{one.Key},{one.Value}]")));
+            var json = $"[{pairs}]";
+            connection.Execute(
+                $"""
+                INSERT OR IGNORE INTO gap_end (cluster, instance, database_name, sequence_oid, last_number)
+                SELECT {cluster}, {member}, {database}, json_extract(value, '$[0]'), json_extract(value, '$[1]')
+                FROM json_each({json})
+                """
+            );
+            connection.Execute($"INSERT OR IGNORE INTO repair_instruction (cluster) VALUES ({cluster})");
+        });
+
+    public GapProgress GetGap(string cluster, InstanceId member) =>
+        new(
+            [],
+            file.Query(
+                    $"""
+                    SELECT database_name, sequence_oid, last_number FROM gap_end
+                    WHERE cluster = {cluster} AND instance = {member}
+                    """,
+                    row => KeyValuePair.Create((row.GetString(0), row.GetInt64(1)), row.GetInt64(2))
+                )
+                .ToImmutableDictionary()
+        );
+
+    public IReadOnlyList<RepairInstructions> GetInstructions()
+    {
+        var planned = file.Query(
+                "SELECT cluster, instance, started_at, recovery_end FROM gap",
+                row =>
+                    (
+                        Cluster: row.GetString(0),
+                        Origin: new GapOrigin(new(row.GetString(1)), row.Time(2), Lsn.Parse(row.GetString(3)))
+                    )
+            )
+            .ToLookup(one => one.Cluster, one => one.Origin);
+        return file.Query(
             """
             SELECT cluster, vetoed_incident, vetoed_by, rearmed_after, order_loser, order_keep, order_timeline, order_by,
                 gap_instance, gap_promoted_at
@@ -66,9 +120,13 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
                 Order = row.Text(4) is { } loser
                     ? new StandingOrder(new(loser), new(row.GetString(5)), new((uint)row.GetInt64(6)), row.GetString(7))
                     : null,
-                LastGap = row.Text(8) is { } promoted ? new(new(promoted), row.Time(9)) : null,
+                Gaps = new(
+                    row.Text(8) is { } promoted ? new(new(promoted), row.Time(9)) : null,
+                    [.. planned[row.GetString(0)]]
+                ),
             }
         );
+    }
 
     static void Write(SqliteConnection connection, RepairInstructions instructions) =>
         connection.Execute(
@@ -79,7 +137,7 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
             VALUES ({instructions.Cluster}, {instructions.VetoedIncident}, {instructions.VetoedBy},
                 {instructions.RearmedAfter}, {instructions.Order?.Loser}, {instructions.Order?.Keep},
                 {instructions.Order?.Timeline}, {instructions.Order?.By},
-                {instructions.LastGap?.Instance}, {instructions.LastGap?.SeenAt})
+                {instructions.Gaps.Completed?.Instance}, {instructions.Gaps.Completed?.SeenAt})
             """
         );
 

@@ -48,7 +48,7 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
         && incident.ResolvedAt == current.ResolvedAt
         && policy == currentPolicy
         && listsMembers == lists
-        && !(_previous?.At > until);
+        && (_previous?.At).MayBeAtMost(until);
 
     /// <summary>Reads the observations that are new since the last call.</summary>
     public void ReadNew(IIncidentHistory history, DateTimeOffset from, DateTimeOffset until)

@@ -1,6 +1,7 @@
 using Primacy.Export.RowComparison;
 using Primacy.Losses;
 using Primacy.Scenarios;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Ledger;
@@ -94,6 +95,7 @@ public sealed class ExportPolicyTests
     [InlineData(3, 3, false, false)]
     [InlineData(3, 3, true, true)]
     [InlineData(4, 3, false, true)]
+    [InlineData(2, 3, false, true)]
     [InlineData(null, 3, false, true)]
     [InlineData(3, null, false, true)]
     public void FencedServer_IsExportedAgain_UnlessTheFormerExportHasItsCommits(
@@ -101,7 +103,16 @@ public sealed class ExportPolicyTests
         int? exported,
         bool hasFailed,
         bool isDue
-    ) => Assert.Equal(isDue, ExportPolicy.IsDueAfterFence(commits, exported, hasFailed));
+    )
+    {
+        Assert.Equal(isDue, ExportPolicy.IsDueAfterFence(Count(commits), Count(exported), hasFailed));
+
+        static WorkCount? Count(int? number) => number is { } known ? new(known, null) : null;
+    }
+
+    [Fact]
+    public void FencedServer_HasCommittedAPreparedTransaction_IsExportedAgain() =>
+        Assert.True(ExportPolicy.IsDueAfterFence(new(3, DateTimeOffset.UnixEpoch), new(3, null), hasFailed: false));
 
     [Theory]
     [InlineData("Count", "UnreadDatabase", 0, "streaming")]

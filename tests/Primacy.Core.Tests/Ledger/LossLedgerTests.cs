@@ -77,17 +77,19 @@ public sealed class LossLedgerTests
     [InlineData("sync-names=ANY+2+(b,c)", "c refused", true)]
     [InlineData("sync-names=b,elsewhere", "c standby of=b", false)]
     [InlineData("sync-names=*", "c refused", false)]
-    public void Failover_Synchronous_IsSilentIfNoOtherStandbyCanHaveConfirmed(
+    public void Failover_SynchronousWithUnreadWal_IsOnlyAWarningIfNoOtherStandbyCanHaveConfirmed(
         string setting,
         string other,
-        bool isSilent
+        bool isWarning
     )
     {
         Poll($"{Old} {setting}");
         FailOver($"{Ahead} {setting}", other);
-        Wait(30);
+        Wait(60);
 
-        Assert.Equal(isSilent, Notified is []);
+        var alert = Assert.Single(_cluster.Notified).Incident.Verdict;
+        Assert.Equal(isWarning ? Severity.Warning : Severity.Critical, alert.Severity);
+        Assert.Equal(isWarning, alert.Summary.Contains("lowered synchronous_commit", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -70,6 +70,19 @@ public sealed class PreparedLossTests
         Assert.Equal(stays, loss.Count.Prepared is ["one", "two"]);
     }
 
+    [Theory]
+    [InlineData(0x5200, 0x5300, true)]
+    [InlineData(0x5200, 0x5080, false)]
+    [InlineData(0x5300, 0x5300, false)]
+    public void Rollback_BehindTheFence_ClosesTheLoss_IfTheLastCountHasNothing(ulong some, ulong none, bool isClosed)
+    {
+        var loss = Observed.Compared(2, new(0x5100), isExact: true, to: new(some)).WithCopies([Export]);
+
+        loss = loss.Compared(0, null, isExact: true, to: new(none));
+
+        Assert.Equal(isClosed ? LossEnding.NothingLost : null, loss.FindOutcome()?.Kind);
+    }
+
     [Fact]
     public void Dismissal_DoesNotCoverOneThatIsFoundLater()
     {

@@ -191,7 +191,7 @@ public sealed class AutomationPolicyTests
             "Patroni (etcd) names a as the primary, with a quorum.",
             PlanValidator.BeforeRejoin(plan, (Idle with { Claims = [reversed] }).View)
         );
-        Assert.Equal(2, PlanValidator.CountLoss(plan.Case, Used.View, new(0x5040)));
+        Assert.Equal(2, PlanValidator.CountLoss(plan.Case, Used.View, new(0x5040))?.Commits);
         Assert.Null(PlanValidator.CountLoss(plan.Case, Used.View, new(0x5041)));
     }
 

@@ -116,6 +116,29 @@ public sealed class RepairStateMachineTests
         Assert.Equal(LoserPhase.Fenced, Phase);
     }
 
+    /// <summary>A prepared transaction counts as a commit, so its end does not raise the count.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Export_BeforeAPreparedTransactionHasEnded_IsRepeatedOnce(bool isCommitted)
+    {
+        var comparison = Closed.Comparisons[0];
+        var counts = isCommitted
+            ? comparison.OneWrote! with
+            {
+                LastCommitAt = Noon,
+            }
+            : comparison.OneWrote! with
+            {
+                ClientCommits = 1,
+            };
+        var ended = Closed with { Comparisons = [comparison with { OneWrote = counts }] };
+        Step(Closed);
+
+        Assert.Contains(RepairAction.Export, Step(ended));
+        Assert.DoesNotContain(RepairAction.Export, Step(ended));
+    }
+
     [Fact]
     public void Export_BeforeTheFenceWasLifted_IsRepeated()
     {

@@ -25,7 +25,7 @@ internal sealed class FenceCases(Contenders split, SplitHistory history)
             .Append(history.Since)
             .Max();
         var hasOneFailed = View.Members.Any(one =>
-            one.State is null && View.WasPrimary(one) && !(one.LastKnown!.SeenAt < approvedAfter)
+            one.State is null && View.WasPrimary(one) && approvedAfter.MayBeAtMost(one.LastKnown!.SeenAt)
         );
         if (chosen is [] || (hasOneFailed && !wasKept))
             return null;
@@ -41,7 +41,7 @@ internal sealed class FenceCases(Contenders split, SplitHistory history)
     {
         if (
             FindOnlyUnfenced(weaker) is not { LastKnown: { RoleChanged: true } known } only
-            || !(known.RoleSince > history.Since)
+            || history.Since.MayBeAtLeast(known.RoleSince)
             || View.PossiblyWritablePrimaries.Count > 0
             || weaker.Basis is RecommendationBasis.Quorum or RecommendationBasis.OnlyManaged
             || split.Pairs.Any(pair => pair.Newer == only.Id && ReturnedPrimary.IsOutdated(pair))

@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 using static Primacy.Analysis.Choice.ChoiceOutcome;
+using static Primacy.Assertions;
 
 namespace Primacy.Analysis.Choice;
 
@@ -145,12 +145,6 @@ internal sealed record PrimaryChoice(ChoiceCase Case, PrimaryRecommendation Reco
             found.Favourite is not { } favourite || split.Primaries.Any(primary => primary.Id == favourite),
             $"The case {one.Label} cannot recommend {found.Favourite}, which is not a primary of the split."
         );
-    }
-
-    static void Require(bool condition, string message)
-    {
-        if (!condition)
-            throw new UnreachableException(message);
     }
 }
 

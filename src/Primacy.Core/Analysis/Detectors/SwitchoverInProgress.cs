@@ -58,7 +58,7 @@ internal static class SwitchoverInProgress
                     member.IsShuttingDown
                     || (
                         IsNearPromotion(member.LastKnown!.SeenAt)
-                        && !(member.LastKnown.Lsn >= primary.State!.RecoveryEnd)
+                        && primary.State!.RecoveryEnd.MayBeAbove(member.LastKnown.Lsn)
                     )
                 );
         return member.State is { Role: ServerRole.Standby, Upstream: not { IsStreaming: true } }

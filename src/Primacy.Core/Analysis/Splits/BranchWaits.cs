@@ -88,7 +88,9 @@ internal static class BranchWaits
         var areSessionsOlder = couldAllWait && usage.CountedAt < comparedAt;
         var knownUntil = (areSessionsOlder ? usage.CountedAt - FlushTime : comparedAt) + state.ClockOffset;
         var certain = areSessionsOlder ? passed.FindAll(one => one.Until < knownUntil) : passed;
-        return certain.Where(one => !one.HasHung && !(one.Until < knownUntil - RecentTime)).Sum(one => one.Count) switch
+        return certain
+            .Where(one => !one.HasHung && (knownUntil - RecentTime).MayBeAtMost(one.Until))
+            .Sum(one => one.Count) switch
         {
             > 1 => BranchCommits.Passing,
             0 when certain.Count == passed.Count => BranchCommits.PassedEarlier,

@@ -138,7 +138,8 @@ internal static class SuccessiveTimelinesClassifier
 
     /// <summary>The followed primary is forgotten as soon as another postmaster responds.</summary>
     static bool WasFollowed(Member older, Member newer) =>
-        newer.LastKnown?.FollowedPrimary == older.Id && !(older.LastKnown?.StartObservedAt > newer.LastKnown.RoleSince);
+        newer.LastKnown?.FollowedPrimary == older.Id
+        && (older.LastKnown?.StartObservedAt).MayBeAtMost(newer.LastKnown.RoleSince);
 
     /// <summary>Uses only Primacy's clock: the postmaster was running before the promotion and still is.</summary>
     static bool RanDuringPromotion(Member older, Member newer) =>
@@ -148,7 +149,7 @@ internal static class SuccessiveTimelinesClassifier
         && newer.LastKnown is { RoleChanged: true, OtherRoleSeenAt: { } standby, RoleSince: var promoted }
         && since < standby
         && standby < promoted
-        && !(running.PreviousPostmasterSeenAt > since);
+        && running.PreviousPostmasterSeenAt.MayBeAtMost(since);
 
     /// <summary>With a larger gap, a different promotion left the older timeline.</summary>
     static bool IsDirectSuccessor(Member older, Member newer) =>

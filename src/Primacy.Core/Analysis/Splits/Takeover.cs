@@ -48,10 +48,10 @@ internal sealed class Takeover
         // A time that contradicts the observations is from a copied file, or from before a change of the clock.
         foreach (var bound in new[] { written + Second, pair.NewerWrote?.FirstCommitAt - newer.State.ClockOffset })
         {
-            if (bound < _latest && !(bound < _earliest))
+            if (bound < _latest && bound.MayBeAtLeast(_earliest))
                 _latest = bound.Value;
         }
-        if (written < _latest && !(written < _earliest))
+        if (written < _latest && written.MayBeAtLeast(_earliest))
             _earliest = written;
     }
 
@@ -154,7 +154,7 @@ internal sealed class Takeover
     /// all answers from before that outage precede it, whatever their times are.
     /// </summary>
     bool IsAfterPromotion(DateTimeOffset? answered) =>
-        answered >= _latest && !(ForkDetection.IsRoleGapUnknown(_newer) && answered <= _older.ClockSetBackAt);
+        answered >= _latest && (!ForkDetection.IsRoleGapUnknown(_newer) || answered.MayBeAbove(_older.ClockSetBackAt));
 
     /// <summary>After a start of Primacy, the members respond in any order, which is not an absence.</summary>
     bool WasMissedUntil(DateTimeOffset answered) =>

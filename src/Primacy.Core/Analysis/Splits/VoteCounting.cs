@@ -168,7 +168,7 @@ internal static class ManagerVotes
 
     /// <summary>Reports with a future timestamp date from before Primacy's clock was set back.</summary>
     static bool IsQueriedSince(ManagerReport report, DateTimeOffset? since, DateTimeOffset now) =>
-        !(report.At < since || report.At > now);
+        since.MayBeAtMost(report.At) && report.At <= now;
 
     static string DescribeQuorum(ManagerReport report, DateTimeOffset? since, DateTimeOffset now) =>
         report.IsPaused ? ", but is paused"

@@ -310,7 +310,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         )
         {
             Recorded = recorded with { Info = recorded.Info with { FlushedLsn = survey.End } },
-            Witness = fork == proven ? new(kept.Settings, Timeout) : null,
+            Witness = fork == proven ? new(kept.Instance, kept.Settings, fork, Timeout, time) : null,
             RewrittenCatalogs = tables
                 .Where(one => CatalogFiles.IsInitial(one.Value.Oid) && one.Key.Number != one.Value.Oid)
                 .ToDictionary(one => one.Key, one => one.Value.Oid),

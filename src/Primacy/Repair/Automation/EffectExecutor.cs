@@ -104,22 +104,37 @@ internal sealed partial class EffectExecutor(
 
         async Task<EffectResult> AwaitPromotionAsync(SequenceMover mover)
         {
-            var (isDone, progress) = await mover.AwaitPromotionAsync(
+            var (result, progress) = await mover.AwaitPromotionAsync(
                 server,
                 fork => SequenceGaps.MayBeSwitchover(view, server.Instance, fork),
                 objection,
-                stop
+                stop,
+                position => CreateWriter(view.Cluster, new(server.Instance, server.StartedAt, position))
             );
-            return new(effect, isDone ? EffectStatus.Done : EffectStatus.Failed) { Gap = progress };
+            return ResultOf(effect, result) with { Gap = progress };
         }
 
         async Task<EffectResult> LeaveGapAsync(SequenceMover mover)
         {
             var fork = SequenceGaps.FindForkOfSwitchover(view, server.Instance);
-            var (result, progress) = await mover.LeaveGapAsync(server, fork, effect.Gap ?? new(), objection, stop);
+            var origin = SequenceGaps.FindOrigin(view, server.Instance);
+            var earlier = effect.Gap ?? (origin is null ? new() : log.ReadGap(view.Cluster, origin));
+            var write = origin is null ? null : CreateWriter(view.Cluster, origin);
+            var (result, progress) = await mover.LeaveGapAsync(server, fork, earlier, objection, stop, write);
             return ResultOf(effect, result) with { Gap = progress };
         }
     }
+
+    GapEndsWriter CreateWriter(string cluster, GapOrigin origin) =>
+        (database, ends) =>
+        {
+            try
+            {
+                log.AddGapEnds(cluster, origin, database, ends);
+            }
+            // A second gap after a restart does less harm than a missing one.
+            catch (JournalException) { }
+        };
 
     async Task<FenceResult> FenceAsync(
         RepairEffect effect,
@@ -187,7 +202,7 @@ internal sealed partial class EffectExecutor(
     {
         if (tools.Rows is not { } rows)
             return StepResult.Failed("The rows were not exported: this service saves none.");
-        var saved = await rows.SaveLoserAsync(effect.Server, keep, effect.Commits).WaitAsync(stop);
+        var saved = await rows.SaveLoserAsync(effect.Server, keep, effect.Work).WaitAsync(stop);
         log.Write(snapshot, effect.Server.Instance, saved);
         return new(saved.IsComplete, saved.Summary);
     }
@@ -195,7 +210,7 @@ internal sealed partial class EffectExecutor(
     static EffectResult ResultOf(RepairEffect effect, FenceResult result) =>
         result is FenceResult.Refused { IsUnavailable: true } refused
             ? new(effect, EffectStatus.Unavailable, refused.Reason)
-            : ResultOf(effect, StepResult.Of(result));
+            : ResultOf(effect, result.ToStepResult());
 
     /// <param name="result">Null if there was nothing to do.</param>
     static EffectResult ResultOf(RepairEffect effect, StepResult? result) =>

@@ -148,5 +148,5 @@ internal sealed class PlanWorker(
 
     sealed record Active(RepairRun Run, PlanActions Actions);
 
-    sealed record Effect(Task<PlanEffectResult> Result, CancellationTokenSource Cancellation);
+    sealed record Effect(Task<StepResult> Result, CancellationTokenSource Cancellation);
 }

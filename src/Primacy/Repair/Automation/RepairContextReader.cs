@@ -57,7 +57,7 @@ internal sealed class RepairContextReader(
             Approved = ApprovedRepair.Of(log.GetLatestRun(cluster), incident?.Key),
             IsMuted = incident is not null && mutes.FindMute(incident, now) is not null,
             Order = instructions.Order,
-            LastGap = instructions.LastGap,
+            Gaps = instructions.Gaps,
             OtherCluster = FindBusyClusters(now).FirstOrDefault(name => name != cluster),
         };
     }

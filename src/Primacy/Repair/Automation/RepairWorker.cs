@@ -29,7 +29,14 @@ internal sealed class RepairWorker(
     public ClusterSnapshot? Snapshot { get; private set; }
 
     /// <summary>Completes when no effect is in progress.</summary>
-    public Task Idle => Task.WhenAll(_effects.Append(plans.Closing));
+    public Task Idle
+    {
+        get
+        {
+            lock (_gate)
+                return Task.WhenAll(_effects.Append(plans.Closing));
+        }
+    }
 
     /// <summary>Starts over with the current incident, after an operator has re-armed automation.</summary>
     public void Rearm()
@@ -60,8 +67,8 @@ internal sealed class RepairWorker(
     }
 
     /// <summary>
-    /// Takes a step of the run in a cluster that is no longer monitored. A rejoin that is under way comes to its end,
-    /// and the gate prevents each further step.
+    /// Takes a step of the run in a cluster that is no longer monitored. A change that is under way comes to its end,
+    /// and then the run stops.
     /// </summary>
     public void StepRemoved(ClusterSnapshot last, CancellationToken stop)
     {

@@ -35,6 +35,9 @@ internal sealed partial class RepairWorkers(
     /// <summary>The last advice that receivers got, by cluster. It outlasts a missed probe.</summary>
     readonly Dictionary<string, (string Incident, string Advice, DateTimeOffset HeldAt)> _notified = [];
 
+    /// <summary>Completes when the effects that are in progress have ended.</summary>
+    public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+
     /// <summary>Lets each worker take a step, and waits until the next one is due.</summary>
     public async Task StepAsync(CancellationToken stop)
     {
@@ -51,7 +54,7 @@ internal sealed partial class RepairWorkers(
     {
         foreach (var worker in _workers.Values)
             worker.End();
-        return Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
+        return Idle;
     }
 
     /// <summary>Lets each worker take a step. Returns true while any has work.</summary>
@@ -71,7 +74,7 @@ internal sealed partial class RepairWorkers(
         foreach (var removed in _workers.Where(one => !newest.ContainsKey(one.Key)))
         {
             if (removed.Value is { State.Run: not null, Snapshot: { } last } worker)
-                worker.StepRemoved(last, stop);
+                TryStepRemoved(worker, last, stop);
             else if (removed.Value.Idle.IsCompleted)
                 _workers.TryRemove(removed);
         }
@@ -155,6 +158,20 @@ internal sealed partial class RepairWorkers(
         }
     }
 
+    void TryStepRemoved(RepairWorker worker, ClusterSnapshot last, CancellationToken stop)
+    {
+        try
+        {
+            worker.StepRemoved(last, stop);
+        }
+        // The next step tries again. The cluster has no status that could show a suspension.
+        catch (JournalException) { }
+        catch (Exception fault)
+        {
+            LogFailed(fault, last.Cluster);
+        }
+    }
+
     /// <summary>Automation finds other faults by its own entries, but an operator must know in advance.</summary>
     string? FindKnownFault(ClusterOptions cluster, ClusterSnapshot snapshot) =>
         (snapshot.JournalError, log.Reserve) switch
@@ -226,9 +243,14 @@ internal sealed partial class RepairWorkers(
                     .GetValueOrDefault(cluster.Name)
                     ?.State.HasGapToNotify(snapshot.View, snapshot.Incidents, snapshot.Losses)
                     is true
+                || HasUnfinishedGap(cluster, snapshot.View)
                 || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions, lookup.FindPodStates(cluster.Name))
             )
         );
+
+    bool HasUnfinishedGap(ClusterOptions cluster, ClusterView view) =>
+        log.Instructions.GetValueOrDefault(cluster.Name) is { Gaps: var stored }
+        && stored.Planned.Any(one => SequenceGaps.IsUnfinished(view, one.Instance, cluster.RepairOptions, stored));
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: deciding about a repair failed unexpectedly")]
     partial void LogFailed(Exception fault, string cluster);

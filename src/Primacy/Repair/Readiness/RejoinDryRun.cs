@@ -61,7 +61,6 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
         return finding is null
             ? new(Name, false, $"'rejoinCommand' with --dry-run failed. {result.Outcome}")
             {
-                HasFailed = true,
                 IsUnknown = result.HasTimedOut,
             }
             : new(Name, true, finding);

@@ -143,8 +143,8 @@ internal sealed class RepairReadinessCheck(
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Catalog, time, cancellation);
         var sequences = login is [] ? CheckGapAsync(target, cancellation) : Task.FromResult<RepairRequirement[]>([]);
         var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
-        // Only there does a repair wait for the rows of its loser.
-        var awaitsRows = mode is RepairMode.Protect;
+        // Under protect, a repair waits for the rows of its loser even if the service saves no others.
+        var needsRows = mode is RepairMode.Protect || saving(view.Cluster).ReadsRows;
         var hooks = await _hooks.RunAsync(target, cancellation);
         await commands;
         var (dryRun, host) = GetCommandResults(target);
@@ -155,8 +155,8 @@ internal sealed class RepairReadinessCheck(
                 .. CheckName(target),
                 .. ways,
                 .. await gaps,
-                .. dryRun.Select(one => one with { IsOptional = true }),
-                .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !awaitsRows }),
+                .. dryRun,
+                .. (await rows).Select(one => one with { IsOptional = !needsRows }),
                 .. await sequences,
                 .. await routing,
                 .. CheckManager(view, member, mode),

@@ -125,7 +125,7 @@ internal sealed class RepairReadinessMonitor(
         public IEnumerable<string> Failures =>
             from member in Readiness.Members
             from one in member.Requirements
-            where !one.IsMet && (!one.IsOptional || one.HasFailed)
+            where !one.IsMet && !one.IsOptional
             select one.Name;
 
         /// <summary>The policy of a discovered cluster changes with its pods, and does not matter here.</summary>

@@ -116,7 +116,8 @@ internal sealed partial class PgpoolRouter
                 ? "would run its failover_command, which may promote a server or drop a replication slot"
             : settings.GetValueOrDefault("use_watchdog") is not ("0" or "off")
                 ? "has a watchdog, whose leader may run a failover_command"
-            : !(connectMilliseconds > 0 && (checkSeconds == 0 || connectMilliseconds < checkSeconds * 1000L))
+            : connectMilliseconds.MayBeAtMost(0)
+            || (checkSeconds != 0 && (checkSeconds * 1000L).MayBeAtMost(connectMilliseconds))
                 ? "may end its waiting sessions with its health check, because connect_timeout is not below health_check_timeout"
             : null;
     }

@@ -14,7 +14,7 @@ internal sealed class RouterRestoration(RepairPlan plan, PgpoolRouter? router, P
     DateTimeOffset? _firstAttachAt;
     DateTimeOffset? _lastAttachAt;
 
-    public async Task<PlanEffectResult> RunAsync(ClusterView view, bool isContinued, CancellationToken cancellation)
+    public async Task<StepResult> RunAsync(ClusterView view, bool isContinued, CancellationToken cancellation)
     {
         var missing = routerPods is null ? [] : await routerPods.CheckAsync(view, isContinued, cancellation);
         return missing is [] && await AttachAsync(view, cancellation) is { } attached

@@ -2,14 +2,27 @@ using Primacy.Postgres;
 
 namespace Primacy.Repair.Sequences;
 
+/// <summary>Stores the last numbers of planned gaps, by OID. It is called before their draws.</summary>
+internal delegate void GapEndsWriter(string database, IReadOnlyDictionary<long, long> ends);
+
 /// <summary>The gaps in one database. Clients write already, so the most urgent ones come first.</summary>
 /// <param name="earlier">The work of earlier attempts, which is not repeated.</param>
-internal sealed class DatabaseGap(string database, SequenceMove move, RepairOptions options, GapProgress earlier)
+/// <param name="write">Null if the plan need not outlast the process.</param>
+internal sealed class DatabaseGap(
+    string database,
+    SequenceMove move,
+    RepairOptions options,
+    GapProgress earlier,
+    GapEndsWriter? write = null
+)
 {
     const int BusiestMax = 25;
 
     /// <summary>The draws that share a round trip. A veto cannot stop those that were sent.</summary>
     const int DrawsPerTrip = 20;
+
+    /// <summary>The part of <see cref="Ends"/> that is not stored yet.</summary>
+    readonly Dictionary<long, long> _unwritten = [];
 
     /// <summary>The draws of each round; null until the sequences are read.</summary>
     ILookup<GapRound, Draw>? _draws;
@@ -42,19 +55,31 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
                 session,
                 draws.Select(one => one with { Count = one.Sequence.Last is null ? 1 : 0, IsLast = false })
             );
-            await DrawAsync(
-                session,
-                draws.Zip(
+            var sized = draws
+                .Zip(
                     firsts,
                     (one, first) =>
                         first is null ? one : one with { Count = CountOf(one.Sequence with { Last = first }) }
                 )
-            );
+                .ToList();
+            WriteEnds();
+            await DrawAsync(session, sized);
         }
     }
 
-    async Task<ILookup<GapRound, Draw>> ReadDrawsAsync(PostgresConnection session) =>
-        Plan(await SequenceCatalog.ReadAsync(session, skipsLocked: true)).ToLookup(one => one.Round);
+    async Task<ILookup<GapRound, Draw>> ReadDrawsAsync(PostgresConnection session)
+    {
+        var draws = Plan(await SequenceCatalog.ReadAsync(session, skipsLocked: true)).ToLookup(one => one.Round);
+        WriteEnds();
+        return draws;
+    }
+
+    void WriteEnds()
+    {
+        if (_unwritten.Count > 0)
+            write?.Invoke(database, _unwritten);
+        _unwritten.Clear();
+    }
 
     Task<long?[]> DrawAsync(PostgresConnection session, IEnumerable<Draw> draws) =>
         Task.WhenAll(draws.Select(one => move.DrawAsync(session, database, one.Sequence, one.Count, one.IsLast)));
@@ -95,7 +120,7 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
         }
         var key = (database, sequence.Oid);
         if (!earlier.Ends.ContainsKey(key))
-            Ends[key] = last + whole * sequence.Increment;
+            Ends[key] = _unwritten[sequence.Oid] = last + whole * sequence.Increment;
         var missing = earlier.CountMissing(key, last, sequence.Increment, whole);
         if (missing == 0)
             move.CountAsMoved(database, sequence);

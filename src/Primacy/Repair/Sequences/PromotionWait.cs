@@ -13,8 +13,10 @@ namespace Primacy.Repair.Sequences;
 /// <param name="isFailover">Checks that a promotion at a position is not that of a clean switchover.</param>
 internal sealed class PromotionWait(
     ConnectionSettings login,
+    SequenceMove move,
     RepairOptions options,
     Func<Lsn, Task<bool>> isFailover,
+    Func<Lsn, GapEndsWriter>? createWriter,
     ObjectionCheck objection,
     TimeProvider time
 ) : IAsyncDisposable
@@ -32,6 +34,9 @@ internal sealed class PromotionWait(
     readonly Dictionary<string, PostgresConnection> _sessions = [];
     readonly List<DatabaseGap> _gaps = [];
 
+    /// <summary>The databases that are still to be read at <see cref="_preparedAt"/>.</summary>
+    Queue<string> _unprepared = new();
+
     /// <summary>The position for which the gaps are planned; null before the first preparation.</summary>
     Lsn? _preparedAt;
 
@@ -44,28 +49,28 @@ internal sealed class PromotionWait(
         await using var watch = await FencingSession.OpenAsync(login, StatementTimeout, cancellation);
         if (await ServerIdentityCheck.FindRestartAsync(watch, standby) is not null)
             return false;
-        var move = new SequenceMove(standby.Instance, objection, inPods: false);
         var (preparations, previous) = (0, default(Lsn?));
         for (var poll = 0; poll % PollsBetweenObjections != 0 || objection() is null; poll++)
         {
             var row = await watch.QueryRowAsync("SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn()");
             var (isPromoted, position) = (row[0] is "f", Lsn.Parse(row[1]));
             var isSettled = position == previous && preparations < PreparationsMax;
+            previous = position;
             if (position != _preparedAt && (isPromoted || isSettled))
             {
                 preparations++;
-                await PrepareAsync(watch, move, position, cancellation);
-                // The promotion may have come in the meantime.
-                if (!isPromoted)
-                    continue;
+                await ListDatabasesAsync(watch, position);
             }
             if (isPromoted)
             {
-                await DrawAsync();
+                await DrawAsync(cancellation);
                 break;
             }
-            previous = position;
-            await Task.Delay(Interval, time, cancellation);
+            // One database at a time, so that the others cannot delay the draws of those that are prepared.
+            if (position == _preparedAt && _unprepared.Count > 0)
+                await PrepareNextAsync(cancellation);
+            else
+                await Task.Delay(Interval, time, cancellation);
         }
         return true;
     }
@@ -76,21 +81,34 @@ internal sealed class PromotionWait(
             await session.DisposeAsync();
     }
 
-    async Task PrepareAsync(PostgresConnection watch, SequenceMove move, Lsn position, CancellationToken cancellation)
+    async Task ListDatabasesAsync(PostgresConnection watch, Lsn position)
     {
         _preparedAt = position;
         _gaps.Clear();
+        _unprepared.Clear();
         if (!await isFailover(position))
             return;
         var databases = (await watch.QueryAsync(SequenceMover.DatabasesSql)).Rows.Where(row => row[1] is "t");
-        foreach (var name in databases.Select(row => row[0]!).Take(SequenceMover.TriedDatabasesMax))
+        // Those with a session have had used sequences.
+        var names = databases.Select(row => row[0]!).OrderByDescending(_sessions.ContainsKey);
+        _unprepared = new(names.Take(SequenceMover.TriedDatabasesMax));
+    }
+
+    /// <summary>Returns the gap of the next database; null if that has no used sequences.</summary>
+    async Task<DatabaseGap?> PrepareNextAsync(CancellationToken cancellation)
+    {
+        var name = _unprepared.Dequeue();
+        var gap = new DatabaseGap(name, move, options, new(), createWriter?.Invoke(_preparedAt!.Value));
+        if (!await TryPrepareAsync(gap, cancellation))
         {
-            var gap = new DatabaseGap(name, move, options, new());
-            if (_gaps.Count < SequenceMover.SessionsMax && await TryPrepareAsync(gap, cancellation))
-                _gaps.Add(gap);
-            else if (_sessions.Remove(name, out var idle))
+            if (_sessions.Remove(name, out var idle))
                 await idle.DisposeAsync();
+            return null;
         }
+        _gaps.Add(gap);
+        if (_gaps.Count == SequenceMover.SessionsMax)
+            _unprepared.Clear();
+        return gap;
     }
 
     /// <summary>Returns whether the database has used sequences. The rest of the gap reports its errors.</summary>
@@ -110,10 +128,21 @@ internal sealed class PromotionWait(
         }
     }
 
-    Task DrawAsync()
+    /// <summary>Tries only a few more databases, because the rest of the gap begins when this has ended.</summary>
+    async Task DrawAsync(CancellationToken cancellation)
+    {
+        await DrawAsync([.. _gaps]);
+        for (var tried = 0; tried < SequenceMover.SessionsMax && _unprepared.Count > 0; tried++)
+        {
+            if (await PrepareNextAsync(cancellation) is { } gap)
+                await DrawAsync([gap]);
+        }
+    }
+
+    Task DrawAsync(DatabaseGap[] gaps)
     {
         if (_gaps.Count > 0)
             Progress = new([], _gaps.SelectMany(gap => gap.Ends).ToImmutableDictionary());
-        return Task.WhenAll(_gaps.Select(gap => gap.RunAsync(_sessions[gap.Database], GapRound.Busiest)));
+        return Task.WhenAll(gaps.Select(gap => gap.RunAsync(_sessions[gap.Database], GapRound.Busiest)));
     }
 }

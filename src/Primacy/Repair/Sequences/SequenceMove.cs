@@ -15,6 +15,7 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
 
     readonly Lock _gate = new();
     readonly HashSet<string> _moved = [];
+    readonly HashSet<string> _drawn = [];
     readonly List<(string Name, string Reason)> _omitted = [];
 
     /// <summary>The databases in which something was omitted.</summary>
@@ -29,6 +30,9 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
     public bool IsTrial { get; init; }
 
     public bool HasMoved => _moved.Count > 0;
+
+    /// <summary>The number of sequences that have given out numbers, also if they need a further draw.</summary>
+    public int DrawnCount => _drawn.Count;
 
     /// <summary>The omitted sequences, as a list of names for each reason.</summary>
     public IEnumerable<(string Names, string Reason)> Omissions => Group(_omitted);
@@ -145,6 +149,8 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         try
         {
             var last = await SequenceCatalog.DrawAsync(session, sequence, count);
+            lock (_gate)
+                _drawn.Add(NameOf(database, sequence));
             if (isLast)
                 CountAsMoved(database, sequence);
             return last;

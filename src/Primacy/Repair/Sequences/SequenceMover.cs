@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Evidence;
 using Primacy.Export.Reading;
 using Primacy.Postgres;
@@ -66,7 +67,8 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         Lsn? fork,
         GapProgress earlier,
         ObjectionCheck objection,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        GapEndsWriter? write = null
     )
     {
         var options = lookup.OptionsOf(primary.Cluster);
@@ -85,7 +87,10 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
                 new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown."),
                 earlier
             );
-        DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options, earlier))];
+        DatabaseGap[] gaps =
+        [
+            .. databases.Select(database => new DatabaseGap(database, move, options, earlier, write)),
+        ];
         foreach (var round in Enum.GetValues<GapRound>())
             await Parallel.ForEachAsync(
                 gaps.Where(gap => gap.HasWorkIn(round)).ToArray(),
@@ -114,38 +119,48 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
 
     /// <summary>
     /// Waits until a standby is promoted or there is an objection, and then begins the gap that
-    /// <see cref="LeaveGapAsync"/> completes. The progress is null if nothing was moved.
+    /// <see cref="LeaveGapAsync"/> completes. Without a draw, the outcome is empty and the progress is null.
     /// </summary>
     /// <param name="mayBeSwitchover">See <see cref="SequenceGaps.MayBeSwitchover"/>.</param>
-    public async Task<(bool IsDone, GapProgress? Progress)> AwaitPromotionAsync(
+    /// <param name="createWriter">Returns the writer for a promotion at a position.</param>
+    public async Task<(StepResult Result, GapProgress? Progress)> AwaitPromotionAsync(
         RepairTarget standby,
         Func<Lsn, bool> mayBeSwitchover,
         ObjectionCheck objection,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        Func<Lsn, GapEndsWriter>? createWriter = null
     )
     {
         if (lookup.FindConnectionForChanges(standby) is not { } login)
-            return (false, null);
+            return (new(false), null);
+        var move = new SequenceMove(standby.Instance, objection, inPods: false);
         await using var wait = new PromotionWait(
             login,
+            move,
             lookup.OptionsOf(standby.Cluster),
             IsFailoverAsync,
+            createWriter,
             objection,
             time
         );
         try
         {
             var hasRoom = Interlocked.Increment(ref _awaitedStandbys) <= AwaitedStandbysMax;
-            return (hasRoom && await wait.RunAsync(standby, cancellation), wait.Progress);
+            var isDone = hasRoom && await wait.RunAsync(standby, cancellation);
+            return (new(isDone, wait.Progress is null ? "" : Describe()), wait.Progress);
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
-            return (false, wait.Progress);
+            var outcome = $"{Describe()} Then a session has failed: {ConnectionErrors.Describe(fault).TrimEnd('.')}.";
+            return (new(false, wait.Progress is null ? "" : outcome), wait.Progress);
         }
         finally
         {
             Interlocked.Decrement(ref _awaitedStandbys);
         }
+
+        string Describe() =>
+            $"The gap of {standby.Instance} has begun at its promotion, in {HumanReadable.Count(move.DrawnCount, "sequence")}.";
 
         async Task<bool> IsFailoverAsync(Lsn fork) =>
             !mayBeSwitchover(fork) || await IsSwitchoverAsync(standby, fork, cancellation) is false;

@@ -263,8 +263,8 @@ internal sealed record BranchManifest
     /// <summary>Checks for the same postmaster, without a revert between the two recordings.</summary>
     public bool IsOfSameBranch(BranchManifest other) =>
         (Instance, ServerStartedAt) == (other.Instance, other.ServerStartedAt)
-        && !(AfterRevert > other.BeganAt)
-        && !(other.AfterRevert > BeganAt);
+        && AfterRevert.MayBeAtMost(other.BeganAt)
+        && other.AfterRevert.MayBeAtMost(BeganAt);
 }
 
 /// <inheritdoc cref="RevertComparison"/>

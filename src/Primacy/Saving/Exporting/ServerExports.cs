@@ -91,12 +91,12 @@ internal sealed partial class ServerExports(
         : $"The latest rows may be missing from the exports in {store.GetDirectory(cluster)}/rows-*.";
 
     /// <summary>
-    /// Returns the export of a fenced primary that has at least these client transactions, and starts one if none is
+    /// Returns the export of a fenced primary that has these client transactions, and starts one if none is
     /// complete or running. Like a kept branch, it is never refused for the budget.
     /// </summary>
     /// <param name="keep">The primary that shows the fork.</param>
-    /// <param name="commits">Its client transactions as counted so far; null always needs a new export.</param>
-    public Task<SavedRows> SaveLoserAsync(RepairTarget loser, RepairTarget keep, long? commits)
+    /// <param name="work">Its client transactions as counted so far; null always needs a new export.</param>
+    public Task<SavedRows> SaveLoserAsync(RepairTarget loser, RepairTarget keep, WorkCount? work)
     {
         lock (_gate)
         {
@@ -107,11 +107,11 @@ internal sealed partial class ServerExports(
                     : null;
             if (
                 former is not null
-                && !ExportPolicy.IsDueAfterFence(commits, former.Commits, former.Ended is { IsComplete: false })
+                && !ExportPolicy.IsDueAfterFence(work, former.Work, former.Ended is { IsComplete: false })
             )
                 return former.Result;
             var result = Task.Run(() => ExportLoserAsync(loser, keep, former?.Result));
-            _losers[(loser.Cluster, loser.Instance)] = new(loser, keep, commits, result);
+            _losers[(loser.Cluster, loser.Instance)] = new(loser, keep, work, result);
             return result;
         }
     }
@@ -214,7 +214,7 @@ internal sealed partial class ServerExports(
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: the changed rows were not exported: {Reason}")]
     partial void LogFailed(string cluster, string reason);
 
-    sealed record LoserExport(RepairTarget Loser, RepairTarget Keep, long? Commits, Task<SavedRows> Result)
+    sealed record LoserExport(RepairTarget Loser, RepairTarget Keep, WorkCount? Work, Task<SavedRows> Result)
     {
         /// <summary>Its result; null while it is running.</summary>
         public SavedRows? Ended => Result.IsCompletedSuccessfully ? Result.Result : null;

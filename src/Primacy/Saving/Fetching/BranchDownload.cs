@@ -38,7 +38,11 @@ internal sealed class BranchDownload(RemoteBranch source, Lsn fork, SplitStore s
     {
         var running = source with { Place = MemberFiles.OwnWal };
         var bytesMax = (ulong)store.BytesMax / 2;
-        while (From.Value > _size && !(From < _checkpoint?.SegmentStart(_size)) && fork.BytesSince(From) < bytesMax)
+        while (
+            From.Value > _size
+            && (_checkpoint?.SegmentStart(_size)).MayBeAtMost(From)
+            && fork.BytesSince(From) < bytesMax
+        )
         {
             var start = new Lsn(From.Value - _size);
             if (

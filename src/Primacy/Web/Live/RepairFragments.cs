@@ -68,7 +68,7 @@ internal sealed class RepairFragments(
             .ToArray();
         var names = string.Join(", ", unmet);
         return unmet is [] ? (result.IsReady ? "✓ Ready." : "⚠ Unknown: a check was too slow.")
-            : unmet.All(name => name is "rows" or "retention" or "rejoin" or "rewind")
+            : unmet.All(name => name is "rows" or "retention" or "rejoin" or RejoinDryRun.Name or "rewind")
                 ? $"⚠ Ready to fence. To correct: {names}."
             : $"✖ Not ready: {names}.";
     }

@@ -7,7 +7,8 @@ namespace Primacy.Simulation.Protection;
 
 /// <summary>
 /// An old primary returns with commits of its own, and a plan rejoins it. The service is killed before or after one of
-/// the plan's steps, which successive seeds go through. An operator's plan is approved again if that is needed.
+/// the plan's steps, which successive seeds go through. An operator's plan is approved again if that is needed,
+/// and the operator follows the advice of an interrupted run.
 /// </summary>
 sealed class PlanEpisode(ProtectionHistory history, ProtectedCluster cluster)
 {
@@ -51,6 +52,7 @@ sealed class PlanEpisode(ProtectionHistory history, ProtectedCluster cluster)
         _scheduler.After(3000, Crash);
         for (var at = 20_000; isManual && at < LengthMilliseconds - 30_000; at += 10_000)
             _scheduler.After(at, ApproveIfNeeded);
+        _scheduler.After(LengthMilliseconds - 30_000, FollowAdvice);
         _scheduler.After(LengthMilliseconds - 1000, CheckEnd);
     }
 
@@ -88,6 +90,20 @@ sealed class PlanEpisode(ProtectionHistory history, ProtectedCluster cluster)
             _worker.Approve(_kept, rejoins: true);
     }
 
+    /// <summary>The operator does no more than the run's outcome advises, which must not lose a commit.</summary>
+    void FollowAdvice()
+    {
+        if (
+            _loser.Mode is not ServerMode.Down
+            || _worker.Runs is not [.., { State: RepairRunState.Interrupted, Outcome: { } advice }]
+        )
+            return;
+        if (advice.Contains("copy its data directory", StringComparison.Ordinal))
+            cluster.Episode.SavedCommits[_loser] = _loser.CountCommitsNotIn(_kept);
+        if (advice.Contains("rejoin it by hand", StringComparison.Ordinal))
+            _worker.RejoinByHand(_loser, _kept);
+    }
+
     void CheckEnd()
     {
         // An export that keeps failing leaves the loser fenced, for a person.
@@ -95,9 +111,7 @@ sealed class PlanEpisode(ProtectionHistory history, ProtectedCluster cluster)
             return;
         Require(_wasKilled, $"10: no plan has reached the step");
         Require(_kept.TryCommit(), $"2: the application cannot commit");
-        // No plan can start a stopped server, so its interrupted run has to ask for a person.
-        var asksPerson = _loser.Mode is ServerMode.Down && _worker.Runs is [.., { State: RepairRunState.Interrupted }];
-        Require(asksPerson || cluster.Model.FollowersOf(_kept).Contains(_loser), $"10: {_loser.Name} is not rejoined");
+        Require(cluster.Model.FollowersOf(_kept).Contains(_loser), $"10: {_loser.Name} is not rejoined");
         Require(_worker.Runs.All(run => run.State is not RepairRunState.Running), $"10: a run has no end");
     }
 }

@@ -8,17 +8,17 @@ namespace Primacy.Simulation.Protection;
 /// <param name="failingStep">The index of the step that fails without a change; null if none does.</param>
 sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? failingStep)
 {
-    static readonly PlanEffectResult Done = new(true);
+    static readonly StepResult Done = new(true);
 
     ProtectedCluster Cluster => worker.Cluster;
 
-    public PlanEffectResult Apply(PlanRun run, PlanEffect effect)
+    public StepResult Apply(PlanRun run, PlanEffect effect)
     {
         var loser = Cluster[run.Plan.Case.Loser.Instance];
         return effect switch
         {
-            PlanEffect.CheckRejoin => PlanEffectResult.Of(Cluster.Episode.IsPartitioned ? "It is cut off." : null),
-            PlanEffect.CheckFences(var methods) => PlanEffectResult.Of(
+            PlanEffect.CheckRejoin => StepResult.Of(Cluster.Episode.IsPartitioned ? "It is cut off." : null),
+            PlanEffect.CheckFences(var methods) => StepResult.Of(
                 methods.Contains("sql") && IsOpen(loser) && IsSamePostmaster(run, loser) ? "Clients can write." : null
             ),
             PlanEffect.RestoreRouters => RestoreRouters(run),
@@ -43,7 +43,7 @@ sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? 
             && stray == loser
         );
 
-    PlanEffectResult CarryOut(PlanRun run, SimulatedServer loser, SimulatedServer keep)
+    StepResult CarryOut(PlanRun run, SimulatedServer loser, SimulatedServer keep)
     {
         switch (run.Step)
         {
@@ -69,7 +69,7 @@ sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? 
         }
     }
 
-    PlanEffectResult Fence(PlanRun run, SimulatedServer loser)
+    StepResult Fence(PlanRun run, SimulatedServer loser)
     {
         if (loser.Fence is SimulatedFence.None)
             loser.Fence = SimulatedFence.Settings;
@@ -80,7 +80,7 @@ sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? 
         return Done with { StoppedAt = new(loser.Lsn) };
     }
 
-    PlanEffectResult Rejoin(PlanRun run, SimulatedServer loser, SimulatedServer keep)
+    StepResult Rejoin(PlanRun run, SimulatedServer loser, SimulatedServer keep)
     {
         if (keep.Mode is not ServerMode.Primary)
             return new(false, "The primary does not respond.") { IsPassing = true };
@@ -95,7 +95,7 @@ sealed class SimulatedRun(SimulatedWorker worker, ProtectionChecks checks, int? 
     }
 
     /// <summary>A pgpool in a pod that does not follow is replaced, and then finds the only primary.</summary>
-    PlanEffectResult RestoreRouters(PlanRun run)
+    StepResult RestoreRouters(PlanRun run)
     {
         if (run.Plan.Case.Pods is not null && Cluster.Pgpool is null)
             Cluster.Target = Cluster[run.Plan.Case.Keep.Instance];

@@ -46,6 +46,15 @@ sealed partial class SimulatedWorker
             && Start(plan, new(Cluster.Name, Hash: "", keep.Name, "a test", Operator));
     }
 
+    public void RejoinByHand(SimulatedServer loser, SimulatedServer keep)
+    {
+        _checks.CheckOverwrite(loser, keep, limit: null);
+        Cluster.Trace($"the operator rejoins {loser.Name}");
+        // The rewind copies the primary's postgresql.auto.conf.
+        loser.Fence = SimulatedFence.None;
+        Cluster.Rebuild(loser, keep);
+    }
+
     public PlanGuard GuardOf(PlanRun run) =>
         new(run, Context, _newest!.View, _newest.Assessment, _newest.State.Incidents, _plan);
 

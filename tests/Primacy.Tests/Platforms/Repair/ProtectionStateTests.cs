@@ -122,8 +122,47 @@ public sealed class ProtectionStateTests
         });
         Assert.DoesNotContain(service.Receiver.Received, one => one.Contains("protection", StringComparison.Ordinal));
 
+        await AssertInitKeepsPatroniFromDeletingAsync(patroni, service);
+
         Task<string?> QueryAsync(int number, string sql) =>
             PeerEnvironment.ScalarAsync<string>(patroni.Ports[number - 1], sql, Cancellation, "shop");
+    }
+
+    static async Task AssertInitKeepsPatroniFromDeletingAsync(PatroniCluster patroni, ConfiguredRepairService service)
+    {
+        const string Setting = "remove_data_directory_on_rewind_failure";
+        await patroni.ControlAsync(["edit-config", "--force", "-s", $"postgresql.{Setting}=true"], Cancellation);
+        await service.PageShowsAsync(Page, $"-s postgresql.{Setting}=false");
+        using var files = new TemporaryDirectory();
+        await File.WriteAllTextAsync(
+            files["primacy.yaml"],
+            $$"""
+            clusters:
+              - name: orders
+                user: primacy
+                password: '{{patroni.Password}}'
+                timeout: 20s
+                instances: [{{string.Join(", ", patroni.Ports.Select(port => $"'127.0.0.1:{port}'"))}}]
+                managers: { patroni: [{{string.Join(", ", patroni.Urls.Select(url => $"'{url}'"))}}] }
+                repair: protect
+            """,
+            Cancellation
+        );
+        var conninfo = $"{patroni.Conninfo} user=postgres password={patroni.Password}";
+        Assert.Contains($"postgresql.{Setting}=false", await InitAsync(), StringComparison.Ordinal);
+        Assert.Contains($"Turn off {Setting}", await InitAsync("--dry-run"), StringComparison.Ordinal);
+        Assert.Contains($"{Setting}: true", await ShowAsync(), StringComparison.Ordinal);
+
+        var applied = await InitAsync("--apply");
+
+        Assert.Contains($"Turn off {Setting}", applied, StringComparison.Ordinal);
+        Assert.DoesNotContain($"postgresql.{Setting}", applied, StringComparison.Ordinal);
+        Assert.Matches($@"{Setting}: false\s+use_pg_rewind: true", await ShowAsync());
+
+        Task<string> ShowAsync() => patroni.ControlAsync(["show-config"], Cancellation);
+
+        async Task<string> InitAsync(params string[] options) =>
+            $"{await CliRun.Of(["init", conninfo, "--dir", files.Path, "--yes", .. options])}";
     }
 
     [Fact]

@@ -57,8 +57,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         service.Configure($"mode: propose, rejoinCommand: {command.Replace("user=postgres", "user=other")}");
         await service.PlanShowsAsync("with --dry-run failed", "--readiness");
         var failed = await service.PlanAsync("--readiness");
-        // A failed dry run is only advice, because a fence works without a rejoin.
-        Assert.Equal(0, failed.Exit);
+        Assert.Equal(2, failed.Exit);
         Assert.Equal(3, failed.Out.Split("with --dry-run failed").Length - 1);
     }
 
@@ -180,7 +179,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         await File.WriteAllTextAsync(rules, $"host Other primacy all reject\n{former}", Cancellation);
         await _lab.ExecuteAsync(3, "SELECT pg_reload_conf()", Cancellation);
         await service.PlanShowsAsync("host all primacy 127.0.0.1/32 scram-sha-256", "--readiness");
-        Assert.Matches("advice +rows", (await service.PlanAsync("--readiness")).Out);
+        Assert.Matches("missing +rows", (await service.PlanAsync("--readiness")).Out);
 
         async Task AssertRemedyAsync(string sql)
         {

@@ -26,7 +26,7 @@ public class Browser : IAsyncLifetime
     {
         if (!IsInstalled)
             return;
-        Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
+        Microsoft.Playwright.Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
         _playwright = await Playwright.CreateAsync();
         _browser = await LaunchAsync(_playwright);
     }

@@ -206,9 +206,14 @@ public sealed class LoserExportTests : IDisposable
 
     /// <summary>The remaining segment has no record that shows which transactions were running at its start.</summary>
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Export_CleanStopRemovedEarlierWal_LacksOnlyATransactionThatBeganThere(bool beginsEarlier)
+    [InlineData(false, 0)]
+    [InlineData(false, 3)]
+    [InlineData(true, 0)]
+    [InlineData(true, 3)]
+    public async Task Export_CleanStopRemovedEarlierWal_LacksOnlyATransactionThatBeganThere(
+        bool beginsEarlier,
+        int rollbacks
+    )
     {
         await using var servers = await WalEvidenceLab.StartAsync();
         await servers.RunAsync(1, Accounts, "CHECKPOINT");
@@ -220,6 +225,8 @@ public sealed class LoserExportTests : IDisposable
         await servers.RunAsync(1, "INSERT INTO account VALUES (4, 44)", "UPDATE account SET balance = 22 WHERE id = 2");
         await servers.Lab.StopAsync(1, Cancellation);
         await servers.Lab.StartAsync(1, Cancellation);
+        // The gap in the sequences does this with the first IDs of every new primary.
+        await servers.RunAsync(2, [.. Enumerable.Repeat("BEGIN; SELECT pg_current_xact_id(); ROLLBACK", rollbacks)]);
         await servers.RunAsync(2, "INSERT INTO account VALUES (9, 99)");
         Assert.False(File.Exists(Path.Combine(servers.Lab.Instances[0].DataDirectory, "pg_wal", removed)));
 
@@ -237,7 +244,13 @@ public sealed class LoserExportTests : IDisposable
     public async Task Witness_IsAStandby_ProvesNoStart()
     {
         await using var servers = await WalEvidenceLab.StartAsync();
-        var witness = new ForkWitness(WalEvidenceLab.Settings(servers.Lab, 2), ProbeExtensions.GenerousTimeout);
+        var witness = new ForkWitness(
+            WalEvidenceLab.Id(2),
+            WalEvidenceLab.Settings(servers.Lab, 2),
+            Lsn.Parse(await servers.QueryAsync(2, "SELECT pg_last_wal_replay_lsn()::text")),
+            ProbeExtensions.GenerousTimeout,
+            TimeProvider.System
+        );
 
         var asStandby = await witness.FindFirstAfterForkAsync([100_000], Cancellation);
         await servers.SplitAsync(2);

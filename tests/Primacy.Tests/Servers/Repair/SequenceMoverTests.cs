@@ -256,13 +256,38 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     [Fact]
     public async Task Gap_ThatAWaitingSessionHasBegun_IsCompletedOnce()
     {
-        var (_, begun) = await Mover.AwaitPromotionAsync(_keep, _ => false, () => null, Cancellation);
+        var (early, begun) = await Mover.AwaitPromotionAsync(_keep, _ => false, () => null, Cancellation);
+        Assert.Equal("The gap of node-2 has begun at its promotion, in 1 sequence.", early.Outcome);
         Assert.Equal(100_002, await NextAsync("orders_id_seq"));
 
         var (result, _) = await Mover.LeaveGapAsync(_keep, null, begun!, () => null, Cancellation);
 
         Assert.True(result is { IsDone: true });
         Assert.Equal((100_003, 100_002), (await NextAsync("orders_id_seq"), await NextAsync("positive_id_seq")));
+    }
+
+    [Fact]
+    public async Task Gap_OfAWaitingSession_IsLeftInOneDatabaseBeforeTheNextIsPrepared()
+    {
+        await RunAsync(
+            2,
+            "CREATE TABLE keys (id serial); SELECT setval('keys_id_seq', 1); "
+                + $"GRANT USAGE ON keys_id_seq TO {LabCluster.MonitorRole}",
+            LabCluster.SuperuserRole,
+            "postgres"
+        );
+        var (prepared, isVetoed) = (0, false);
+
+        var (early, _) = await Mover.AwaitPromotionAsync(
+            _keep,
+            _ => false,
+            () => isVetoed ? "Vetoed." : null,
+            Cancellation,
+            _ => (_, _) => isVetoed = ++prepared == 2
+        );
+
+        Assert.Equal(2, prepared);
+        Assert.EndsWith("in 1 sequence.", early.Outcome, StringComparison.Ordinal);
     }
 
     [Fact]

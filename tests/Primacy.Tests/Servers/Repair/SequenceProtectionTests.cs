@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 using Primacy.Lab;
 using Primacy.Monitoring;
+using Primacy.Repair.Automation;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Lab;
 using Xunit;
@@ -40,7 +41,47 @@ public sealed class SequenceProtectionTests
         var feed = service.Services.GetRequiredService<SnapshotFeed>();
         // The first check of the protection comes a second after the poll that would begin another gap.
         await Eventually.Holds(() => feed.Newest.GetValueOrDefault("orders") is { Protection: not null }, "a check");
+        var workers = service.Services.GetRequiredService<RepairWorkers>();
+        await Eventually.Holds(() => workers.Idle.IsCompleted, "a second gap would have been left");
         Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
+    }
+
+    [Fact]
+    public async Task Gap_ThatIsIncompleteAtARestart_IsCompleted_AndNoSequenceSkipsTwice()
+    {
+        await using var servers = new ServiceLab();
+        await servers.InitializeAsync();
+        var lab = servers.Lab;
+        await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
+        await lab.ExecuteAsync(
+            1,
+            "CREATE TABLE keys (used serial, unused serial); SELECT setval('keys_used_seq', 100); "
+                + $"GRANT USAGE ON keys_used_seq, keys_unused_seq TO {LabCluster.RepairRole}; "
+                + "CREATE ROLE later; CREATE SCHEMA AUTHORIZATION later; SET ROLE later; "
+                + "CREATE TABLE later.orders (id serial); RESET ROLE",
+            Cancellation
+        );
+        await servers.CaughtUpAsync(2);
+        await using var service = await StartAsync(lab, "auto");
+        await lab.KillAsync(1, Cancellation);
+        await service.PageShowsAsync("/api/v1/audit", "If node-2 is promoted");
+        await lab.PromoteAsync(2, Cancellation);
+        await service.PageShowsAsync("/api/v1/audit", "Moved 2 sequences of node-2 ahead");
+
+        await service.StopAsync();
+        await lab.ExecuteAsync(2, $"GRANT USAGE ON later.orders_id_seq TO {LabCluster.RepairRole}", Cancellation);
+        await service.RestartAsync();
+
+        await service.PageShowsAsync("/api/v1/audit", "Moved 3 sequences of node-2 ahead");
+        Assert.Equal(
+            "10101 10002 10002",
+            await lab.QueryScalarAsync<string>(
+                2,
+                "SELECT concat_ws(' ', nextval('keys_used_seq'), nextval('keys_unused_seq'), "
+                    + "nextval('later.orders_id_seq'))",
+                Cancellation
+            )
+        );
     }
 
     [Fact]

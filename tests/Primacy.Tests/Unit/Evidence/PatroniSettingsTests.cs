@@ -22,4 +22,18 @@ public sealed class PatroniSettingsTests
 
         Assert.Equal(expected, string.Join(' ', new PatroniSettings(values).Rules.RewindCorrections));
     }
+
+    [Theory]
+    [InlineData("true", "remove_data_directory_on_diverged_timelines")]
+    [InlineData("false", "")]
+    [InlineData("null", "")]
+    public void Removal_IsNeedless_OnlyBesideRewinds(string rewinds, string expected)
+    {
+        var values = JsonSerializer.Deserialize(
+            $$"""{"postgresql": {"use_pg_rewind": {{rewinds}}, "remove_data_directory_on_diverged_timelines": true} }""",
+            PatroniJson.Default.Settings
+        );
+
+        Assert.Equal(expected, string.Join(' ', new PatroniSettings(values).NeedlessRemovals));
+    }
 }

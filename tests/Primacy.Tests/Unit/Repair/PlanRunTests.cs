@@ -1,3 +1,4 @@
+using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Primacy.Hosting;
@@ -70,6 +71,37 @@ public sealed class PlanRunTests : IAsyncLifetime
         var ended = await WaitForEndAsync(await ApproveAsync());
         Assert.Equal(RepairRunState.Stopped, ended.State);
         Assert.Contains("The plan is no longer valid.", ended.Outcome, StringComparison.Ordinal);
+        Assert.Contains("run 'primacy plan orders'.", ended.Outcome, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Run_ClusterIsRemovedDuringItsFence_CompletesTheFenceAndStops()
+    {
+        var (started, fenced) = await RemoveClusterDuringFenceAsync();
+        Workers.Step(_stop.Token);
+        Assert.Equal(RepairRunState.Running, _repairs.GetLatestRun("orders")!.State);
+
+        fenced.SetResult(null);
+
+        var ended = await WaitForEndAsync(started, isLooking: () => false);
+        Assert.StartsWith(
+            "Stopped before step 3, count-rows: orders is no longer monitored. Monitor it again",
+            ended.Outcome,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task Run_ClusterIsRemovedAndTheJournalFails_DoesNotEndTheLoop()
+    {
+        var (_, fenced) = await RemoveClusterDuringFenceAsync();
+        using var file = new SqliteConnection($"Data Source={_journal.File.Path};Pooling=False");
+        file.Open();
+        file.Execute("ALTER TABLE repair RENAME TO unreadable");
+
+        Assert.Null(Record.Exception(() => Workers.Step(_stop.Token)));
+
+        fenced.SetResult(null);
     }
 
     [Fact]
@@ -374,6 +406,23 @@ public sealed class PlanRunTests : IAsyncLifetime
             .BuildServiceProvider();
         _repairLog = _services.GetRequiredService<RepairLog>();
         return _services.GetRequiredService<RepairCoordinator>();
+    }
+
+    async Task<(RepairRun Run, TaskCompletionSource<string?> Fenced)> RemoveClusterDuringFenceAsync()
+    {
+        var fenced = new TaskCompletionSource<string?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _fence.Fence = _ => fenced.Task;
+        var started = await ApproveAsync();
+        await Eventually.Holds(
+            () =>
+            {
+                Look();
+                return _fence.Fenced == 1;
+            },
+            "the run is at its fence"
+        );
+        _feed.Remove("orders");
+        return (started, fenced);
     }
 
     void Veto()

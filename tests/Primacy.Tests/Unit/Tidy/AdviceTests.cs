@@ -88,6 +88,7 @@ public sealed partial class AdviceTests
             platform,
             platform.IsPods(),
             "orders",
+            10,
             new InstanceId("db1"),
             (string[])["db1", "db2"],
             new Instance(new("db2"), "db2", 5432),
