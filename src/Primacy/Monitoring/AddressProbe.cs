@@ -79,7 +79,11 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             var server = await AskAsWriterAsync(session);
             session.Abandoned = null;
             if (staysOn(server))
+            {
+                // The former session ends after this login, and the guard must find one at every moment.
+                await ShowServiceAsync(session);
                 kept = new(stop => RepeatAsync(session, deadline, () => staysOn(server), stop));
+            }
             return new(report with { Server = server }, kept);
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
@@ -144,17 +148,22 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         };
     }
 
+    static async Task ShowServiceAsync(PostgresConnection session) =>
+        await session.QueryRowAsync($"{ToPrimary} {SessionQueries.Clearance} {Question}");
+
     /// <summary>Shows the service to a guard, and closes the session. The next login reports any failure.</summary>
     async Task RepeatAsync(PostgresConnection session, Deadline deadline, Func<bool> stays, CancellationToken stop)
     {
         try
         {
-            do
+            while (true)
             {
                 deadline.Restart(RepeatInterval + timeout);
-                await session.QueryRowAsync($"{ToPrimary} {SessionQueries.Clearance} {Question}");
                 await Task.Delay(RepeatInterval, time, stop);
-            } while (stays());
+                if (!stays())
+                    return;
+                await ShowServiceAsync(session);
+            }
         }
         catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
         finally
