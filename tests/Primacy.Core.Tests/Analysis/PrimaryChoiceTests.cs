@@ -67,6 +67,7 @@ public sealed class PrimaryChoiceTests
         ["outdated"] = (null, [$"{Split}; c refused; {Fork} a=300/300 b=1/1"]),
         ["majority-outweighed"] = (null, [$"{Split}; {Fork} a=1/1 b=300/300"]),
         ["majority-unused"] = (null, [$"{Old}; {New} clients=2; {Unreadable}"]),
+        ["majority-bypassed"] = (null, [$"{Split} started=1m; {WorkOnBoth}", "address vip b", "+2s"]),
         ["majority"] = ("a", [$"{Split}; {WorkOnBoth}"]),
         ["votes-awaited"] = (null, [$"{Split}; c standby tl=1 lsn=0/5000 conninfo; {WorkOnBoth}"]),
         ["undecided"] = (null, [$"{Split}; c refused; {WorkOnBoth}"]),

@@ -87,6 +87,8 @@ internal sealed record PrimaryChoice(ChoiceCase Case, PrimaryRecommendation Reco
             new("majority-outweighed", Ask, (cases, _) => cases.Work.MajorityOutweighed()),
             // One primary has a majority, but another has all clients, and commits cannot be counted.
             new("majority-unused", Ask, (cases, _) => cases.Work.MajorityUnused()),
+            // The old primary has a majority, but an address of the application has moved to its successor.
+            new("majority-bypassed", Ask, (cases, _) => cases.Work.MajorityBypassed()),
             // One primary has a majority of the declared members.
             new("majority", Keep, (cases, _) => cases.Work.Majority()),
             // Standbys that are still connecting may form a majority.

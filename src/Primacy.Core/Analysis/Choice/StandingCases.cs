@@ -150,7 +150,8 @@ internal sealed class StandingCases(Contenders split, SplitHistory history)
                 Contenders.PairsOf(View, split.Pairs).Where(pair => pair.IsCounted),
                 kept
             )
-                is not null,
+                is not null
+                || Incumbent.FindSuccessorAtAddress(View, split.Pairs, kept) is not null,
             RecommendationBasis.LeftBehind => split.Primaries.Any(other =>
                 other.Id != kept
                 && (

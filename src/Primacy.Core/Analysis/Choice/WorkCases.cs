@@ -159,6 +159,15 @@ internal sealed class WorkCases
             ? ClientsElsewhere(DescribeSupport(_supported), other)
             : null;
 
+    /// <summary>The fence of that successor would stop the clients of the address until a person moves it.</summary>
+    public PrimaryRecommendation.Undecidable? MajorityBypassed() =>
+        _supported is not null && Incumbent.FindSuccessorAtAddress(_view, _pairs, _supported.Id) is { } successor
+            ? new(
+                $"{DescribeSupport(_supported)}, but an address of the application has moved to {successor}",
+                Basis: RecommendationBasis.ClientsElsewhere
+            )
+            : null;
+
     public PrimaryRecommendation.Keep? Majority()
     {
         if (_supported is null)

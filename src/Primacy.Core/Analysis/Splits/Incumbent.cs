@@ -27,6 +27,25 @@ internal static class Incumbent
         && IsOnlyOneAtAddresses(view, pair.Newer)
         && HasOutlastedPromotion(view, pair);
 
+    /// <summary>
+    /// Returns an open successor of a primary that an address of the application has led to last; otherwise null. A
+    /// failed login does not change that.
+    /// </summary>
+    public static InstanceId? FindSuccessorAtAddress(
+        ClusterView view,
+        EquatableArray<Divergence> pairs,
+        InstanceId primary
+    ) =>
+        view
+            .Primaries.FirstOrDefault(successor =>
+                IsOpen(successor)
+                && pairs.Any(pair => pair.IsNested && pair.Older == primary && pair.Newer == successor.Id)
+                && view.Evidence.Addresses.Any(one =>
+                    !one.IsAlternating && one.LastPrimary?.StartedAt == successor.State!.StartedAt
+                )
+            )
+            ?.Id;
+
     /// <summary>Returns the incumbent that has been up during all promotions and ever since; otherwise null.</summary>
     public static Member? FindUninterrupted(ClusterView view, EquatableArray<Divergence> pairs) =>
         view.Primaries.FirstOrDefault(primary =>
