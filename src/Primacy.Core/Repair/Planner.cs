@@ -1,6 +1,7 @@
 using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Repair;
 
@@ -383,6 +384,10 @@ internal sealed class PlanDescription(RepairCase repairCase)
             yield return $"{standby} has replayed WAL that only {loser} has: rejoin it, too.";
         foreach (var other in repairCase.Remaining)
             yield return $"{other.Instance} is a primary too: request another plan for it.";
+        // Recovery follows the highest timeline whose history it finds, and would end without any later commit.
+        if (repairCase is { IsLoserArchived: true, Loser.Timeline: var lost } && lost.Value > keep.Timeline.Value)
+            yield return $"Move {HistoryFile.NameOf(lost)} and the segments of timeline {lost} out of the WAL archive. "
+                + $"Otherwise a restored backup follows {loser}, and lacks all commits of {keep.Instance} since the fork.";
     }
 
     /// <summary>Describes how the loser becomes a standby; null if a step of the plan does that.</summary>

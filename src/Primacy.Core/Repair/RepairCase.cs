@@ -59,6 +59,9 @@ internal sealed record RepairCase
     /// </summary>
     public bool IsUnderPatroni { get; init; }
 
+    /// <summary>True if the loser archives its WAL.</summary>
+    public bool IsLoserArchived { get; init; }
+
     public ClusterPlatform Platform { get; init; }
 
     /// <inheritdoc cref="RejoinLogin"/>

@@ -77,6 +77,7 @@ internal static class RepairCaseFinder
                 Warnings = [.. dissent.Select(one => $"{one.Reason} {one.Remedy}")],
                 Pods = pods,
                 IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
+                IsLoserArchived = loser.State?.Setup?.Archiver is not null,
                 Platform = view.Platform,
                 Login = RejoinLogin.Of(view, loser.Id, kept.Instance),
                 LockManager = view.FindLockManager(kept.Id),

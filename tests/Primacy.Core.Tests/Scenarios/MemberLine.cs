@@ -72,6 +72,9 @@ sealed record MemberLine
 
     public bool HasArchive { get; init; }
 
+    /// <summary>True if it archives its WAL; "archiver".</summary>
+    public bool HasArchiver { get; init; }
+
     /// <summary>
     /// True if the monitoring role lacks pg_monitor and cannot see clients, standbys and upstream; "hidden".
     /// </summary>
@@ -200,6 +203,7 @@ sealed record MemberLine
             "read-only" => this with { IsReadOnly = true },
             "hidden" => this with { IsHidden = true, Clients = null },
             "archive" => this with { HasArchive = true },
+            "archiver" => this with { HasArchiver = true },
             "clients" => this with { Clients = value == "?" ? null : int.Parse(value, CultureInfo.InvariantCulture) },
             "started" => this with { Started = ScenarioDuration.Parse(value) },
             "socket" => this with { IsOnSocket = true },

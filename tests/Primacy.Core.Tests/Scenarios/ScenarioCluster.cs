@@ -119,6 +119,7 @@ static class ObservationBuilder
             AreLoginsFailing = line.AreLoginsFailing,
             Managers = line.HasPatroni ? HaManagers.Patroni : HaManagers.None,
             HasArchive = line.HasArchive,
+            Setup = line.HasArchiver ? new() { Archiver = new(IsAlways: false, null, null) } : null,
             Usage = line.IsHidden
                 ? null
                 : new(line.Free, line.Waiting, line.Waited.TotalSeconds, line.IsDiskFull)
