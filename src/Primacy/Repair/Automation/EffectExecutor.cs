@@ -118,10 +118,23 @@ internal sealed partial class EffectExecutor(
         {
             var fork = SequenceGaps.FindForkOfSwitchover(view, server.Instance);
             var origin = SequenceGaps.FindOrigin(view, server.Instance);
-            var earlier = effect.Gap ?? (origin is null ? new() : log.ReadGap(view.Cluster, origin));
+            var earlier = effect.Gap ?? (origin is null ? new() : ReadGap(view.Cluster, origin));
             var write = origin is null ? null : CreateWriter(view.Cluster, origin);
             var (result, progress) = await mover.LeaveGapAsync(server, fork, earlier, objection, stop, write);
             return ResultOf(effect, result) with { Gap = progress };
+        }
+    }
+
+    GapProgress ReadGap(string cluster, GapOrigin origin)
+    {
+        try
+        {
+            return log.ReadGap(cluster, origin);
+        }
+        // A second gap does less harm than a missing one.
+        catch (JournalException)
+        {
+            return new();
         }
     }
 
