@@ -75,7 +75,11 @@ internal abstract record Detection
     public sealed record Absent : Detection;
 
     /// <summary>The available evidence does not allow a decision.</summary>
-    public sealed record Undetermined(string Reason) : Detection;
+    public sealed record Undetermined(string Reason) : Detection
+    {
+        /// <summary>True if this time does not count toward the duration of an outage that is firing.</summary>
+        public bool MayHaveEnded { get; init; }
+    }
 }
 
 /// <summary>The result of one detector.</summary>

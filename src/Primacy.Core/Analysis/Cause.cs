@@ -72,6 +72,9 @@ internal enum CauseCode
     /// <summary>writes-blocked: the primary admits no new session, while open ones may work.</summary>
     LoginsFail,
 
+    /// <summary>writes-blocked: logins at an address of the application fail, as those at the primary do.</summary>
+    LoginsFailAtAddress,
+
     /// <summary>writes-blocked: no client has committed since the promotion. They may be idle.</summary>
     NoCommitSeen,
 

@@ -65,7 +65,7 @@ internal sealed record IncidentPolicy
             return Delays.EmptyPrimary;
         if (UnexpectedPrimary.IsBetweenSites(incident.Verdict))
             return Delays.OtherSite;
-        if (incident.Verdict.IsBlockedAtAddress)
+        if (incident.Verdict.IsBlockedAtAddress || incident.Verdict.Has(CauseCode.LoginsFailAtAddress))
             return Delays.Address;
         return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
             ? Delays.Settling

@@ -80,7 +80,8 @@ internal static class IncidentStateMachine
                 ? (Resolve(firing, now), IncidentEventKind.Resolved)
                 : (firing with { ObservedFor = absentFor }, null);
         }
-        var seen = SeenAgain(firing, observed, now) with { ObservedFor = TimeSpan.Zero };
+        var presentFor = detection is Detection.Undetermined { MayHaveEnded: true } ? TimeSpan.Zero : observed;
+        var seen = SeenAgain(firing, presentFor, now) with { ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
         var (next, change) = Restate(seen, verdict);

@@ -152,7 +152,10 @@ internal sealed partial class Story(
     {
         var verdict = incident.Verdict;
         if (AwaitsAddress(incident))
-            return new Detection.Undetermined("the application's address does not work yet");
+            return new Detection.Undetermined("the application's address does not work yet")
+            {
+                MayHaveEnded = !AddressFaults.ShowOutage(view),
+            };
         var subjects = view.Members.Where(member => verdict.Subjects.Contains(member.Id)).ToArray();
         if (verdict.Code is VerdictCode.PrimaryUnreachable && subjects.Any(member => member.State is null))
             return verdict with

@@ -84,6 +84,10 @@ internal sealed class ClusterObserver(
             step = Analyze(ClusterStateMachine.Confirm, step.State);
         }
         _addresses.Follow(step.View, IsStarting);
+        _probes.IsAddressFailing = Array.Exists(
+            AddressStatus.OfAll(step.View),
+            one => one is { IsBroken: true, State: AddressState.Unreachable }
+        );
         if (step.View.Primaries.Count > 1 && ManagerVotes.PendingQuorum(step.View, step.View.Primaries) is not null)
             _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
         if (cluster.Managers.ReportFeed is { } feed && ManagerVotes.NeedsQuorumSince(step.View) is { } since)

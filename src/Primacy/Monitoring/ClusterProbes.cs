@@ -54,6 +54,9 @@ internal sealed class ClusterProbes(
     /// <summary>Whether the first attempt to reach a member is still in progress.</summary>
     public bool IsStarting { get; private set; } = true;
 
+    /// <inheritdoc cref="InstanceProbe.IsAddressFailing"/>
+    public bool IsAddressFailing { get; set; }
+
     /// <summary>
     /// Probes all members in parallel and waits for the results, up to a time limit. A member that was late the last
     /// time does not delay the others: its former result stays valid until its probe ends or times out.
@@ -120,6 +123,7 @@ internal sealed class ClusterProbes(
         {
             _probes[i].OpenTimeline = open;
             _probes[i].AreMembersTried = !IsStarting;
+            _probes[i].IsAddressFailing = IsAddressFailing;
             if (_probes[i].IsBackingOff)
                 continue;
             var probe = _probes[i].ProbeAsync(scope);

@@ -38,6 +38,9 @@ internal sealed class InstanceProbe(
     /// <summary>Whether all members have had the time to show a later timeline.</summary>
     public bool AreMembersTried { get; set; }
 
+    /// <summary>Whether the last login at an address of the application has failed.</summary>
+    public bool IsAddressFailing { get; set; }
+
     public bool IsConnected => Connection is not null;
 
     /// <summary>Whether the first attempt has ended, or has had the time that a slow server needs.</summary>
@@ -134,7 +137,7 @@ internal sealed class InstanceProbe(
     protected override async Task<ServerState> SendOnAsync(ProbeConnection connection, ProbeAttempt request)
     {
         request.MarkSent();
-        var state = await connection.QueryAsync(request.Scope);
+        var state = await connection.QueryAsync(request.Scope, IsAddressFailing);
         if (!IsGuarded(state))
             return state;
         // The guard decides by these statements whether the danger has ended, and acknowledges the waiting commits.

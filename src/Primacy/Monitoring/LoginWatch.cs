@@ -5,7 +5,8 @@ namespace Primacy.Monitoring;
 
 /// <summary>
 /// Finds a primary that admits no new sessions while open ones work, as when its postmaster hangs or cannot start
-/// a process. It starts one connection at a time, no more often when they fail, and none while clients log in.
+/// a process. It starts a connection at fixed intervals, none while clients log in, and one when an address of the
+/// application begins to fail.
 /// </summary>
 internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, TimeProvider time)
 {
@@ -24,7 +25,10 @@ internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, 
 
     ProbeOutcome.Failed? _lastFailure;
 
-    public bool AreFailing => _failures >= FailuresMin;
+    bool _isAddressFailing;
+
+    /// <summary>The failed login at an address counts as one of the attempts.</summary>
+    public bool AreFailing => _failures + (_isAddressFailing ? 1 : 0) >= FailuresMin;
 
     /// <inheritdoc cref="ServerState.LoginError"/>
     public string? Error =>
@@ -38,11 +42,15 @@ internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, 
     }
 
     /// <summary>Called with each probe. It does not wait for the new connection.</summary>
-    public async ValueTask CheckAsync(ServerState? state)
+    /// <param name="isAddressFailing">True if the last login at an address of the application has failed.</param>
+    public async ValueTask CheckAsync(ServerState? state, bool isAddressFailing)
     {
-        if (_attempt is { IsCompleted: false })
+        // The first alert about an address must know whether the server is the cause.
+        var isUrgent = isAddressFailing && !_isAddressFailing;
+        _isAddressFailing = isAddressFailing;
+        if (_attempt is { IsCompleted: false } && !isUrgent)
             return;
-        if (_attempt is { } ended)
+        if (_attempt is { IsCompleted: true } ended)
         {
             (_lastFailure, _attempt) = (await ended, null);
             _failures = _lastFailure is null ? 0 : _failures + 1;
@@ -50,7 +58,11 @@ internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, 
         // A fenced or full server would only log another rejection.
         if (state is not { Role: ServerRole.Primary, IsFenced: false, Usage: null or { Free: > 0 } })
             _failures = 0;
-        else if (time.GetElapsedTime(_checkedAt) >= Interval)
-            (_checkedAt, _attempt) = (time.GetTimestamp(), ServerPing.FindCommonFailureAsync(settings, isEncrypted));
+        else if (isUrgent || time.GetElapsedTime(_checkedAt) >= Interval)
+        {
+            var timeout = isAddressFailing ? Delays.LoginTimeout : ServerPing.Timeout;
+            _checkedAt = time.GetTimestamp();
+            _attempt = ServerPing.FindCommonFailureAsync(settings, isEncrypted, timeout);
+        }
     }
 }

@@ -108,10 +108,10 @@ internal sealed class ProbeConnection(
     /// <summary>True if it takes the slot of a WAL sender although the server is no longer full.</summary>
     public bool ShouldReconnect => connection.IsWalSender && _usage is { Connections.Free: > 0 };
 
-    public async Task<ServerState> QueryAsync(ProbeScope scope)
+    public async Task<ServerState> QueryAsync(ProbeScope scope, bool isAddressFailing)
     {
         await Shutdown.CheckAsync();
-        await _logins.CheckAsync(_state);
+        await _logins.CheckAsync(_state, isAddressFailing);
         // The position does not show that databases were opened again.
         _areDetailsRequested |=
             scope is ProbeScope.Details or ProbeScope.Rollbacks || _state?.ClosedDatabases is not null;

@@ -8,7 +8,7 @@ namespace Primacy.Postgres;
 /// </summary>
 internal static class ServerPing
 {
-    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The least time between two checks of the process, which may watch thousands of idle servers.</summary>
     static readonly TimeSpan Spacing = TimeSpan.FromMilliseconds(5);
@@ -18,7 +18,7 @@ internal static class ServerPing
     /// <summary>Checks for a smart shutdown. Probes and scrapes report all other errors.</summary>
     /// <param name="isEncrypted">Whether the server has admitted a session with TLS, or one without.</param>
     public static async Task<bool> IsShuttingDownAsync(ConnectionSettings settings, bool isEncrypted) =>
-        await TryAsync(settings, isEncrypted, networkTimeout: null)
+        await TryAsync(settings, isEncrypted, Timeout, networkTimeout: null)
             is ServerErrorException { SqlState: SqlStates.CannotConnectNow };
 
     /// <summary>
@@ -27,9 +27,10 @@ internal static class ServerPing
     /// </summary>
     public static async Task<ProbeOutcome.Failed?> FindCommonFailureAsync(
         ConnectionSettings settings,
-        bool isEncrypted
+        bool isEncrypted,
+        TimeSpan timeout
     ) =>
-        await TryAsync(settings, isEncrypted, Timeout) is { } error
+        await TryAsync(settings, isEncrypted, timeout, networkTimeout: timeout) is { } error
         && error is not OperationCanceledException
         && !LoginErrors.IsAboutOwnLogin(error)
         && ProbeFailureClassifier.Classify(error, "")
@@ -38,12 +39,17 @@ internal static class ServerPing
             : null;
 
     /// <summary>Returns the error; null if the server would admit a session.</summary>
-    static async Task<Exception?> TryAsync(ConnectionSettings settings, bool isEncrypted, TimeSpan? networkTimeout)
+    static async Task<Exception?> TryAsync(
+        ConnectionSettings settings,
+        bool isEncrypted,
+        TimeSpan timeout,
+        TimeSpan? networkTimeout
+    )
     {
         await s_turn.WaitAsync();
         await Task.Delay(Spacing, TimeProvider.System);
         s_turn.Release();
-        using var deadline = new CancellationTokenSource(Timeout);
+        using var deadline = new CancellationTokenSource(timeout);
         var isResolved = false;
         try
         {
@@ -51,7 +57,7 @@ internal static class ServerPing
             if (!settings.IsSocket)
                 await KnownAddresses.Shared.ResolveAsync(settings.Host, deadline.Token);
             isResolved = true;
-            var session = new SessionParameters(SessionKind.Queries, Timeout, Timeout)
+            var session = new SessionParameters(SessionKind.Queries, timeout, timeout)
             {
                 NetworkTimeout = networkTimeout,
             };

@@ -8,7 +8,7 @@ namespace Primacy.Incidents;
 /// <summary>
 /// What the person on call gets when an address of the application fails. It is tried every two seconds.
 /// </summary>
-public sealed class WriteAddressTests
+public sealed partial class WriteAddressTests
 {
     const string Refused = "refused";
     const string Hanging = "hanging";

@@ -25,6 +25,17 @@ internal static class AddressFaults
         );
     }
 
+    /// <summary>Checks for a broken address that shows that clients fail, and not only Primacy's login.</summary>
+    public static bool ShowOutage(ClusterView view) =>
+        FindBroken(view).Any(one => !IsPgpool(view, one) || FindPrimaryWithoutLogins(view) is null);
+
+    /// <summary>
+    /// Returns a primary that admits no new connection; null without one. Primacy's login at pgpool needs such a
+    /// connection, while pgpool may have cached those of its clients.
+    /// </summary>
+    public static Member? FindPrimaryWithoutLogins(ClusterView view) =>
+        view.Primaries.FirstOrDefault(one => one.State!.AreLoginsFailing);
+
     /// <summary>Checks whether some address shows if clients can write.</summary>
     public static bool AreWatched(ClusterView view) =>
         Array.Exists(

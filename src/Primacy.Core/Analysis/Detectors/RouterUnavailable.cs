@@ -28,6 +28,8 @@ internal static class RouterUnavailable
         // The missing primary has its own alert, and is the more likely cause.
         if (view.Primaries.Count == 0)
             return new Detection.Undetermined($"{first.DisplayName} may be waiting for a primary");
+        if (AddressFaults.FindPrimaryWithoutLogins(view) is { } hung)
+            return new Detection.Undetermined($"{first.DisplayName} may be waiting for a login at {hung.Id}");
         var extent = routers.Length == 1 ? "pgpool" : $"{unavailable.Length} of {routers.Length} pgpools";
         return new Verdict
         {

@@ -59,8 +59,8 @@ internal static class WritesBlocked
             [{ State.Usage: { } usage } primary] => DescribeRefusal(primary.Id, usage)
                 ?? WaitingCommits.Describe(view, primary, usage)
                 ?? DescribeFullServer(primary.Id, usage)
-                ?? DescribeFailingLogins(primary),
-            [var primary] => DescribeFailingLogins(primary),
+                ?? DescribeFailingLogins(view, primary),
+            [var primary] => DescribeFailingLogins(view, primary),
             [] => FindPossiblePrimaries(view)
                 .Select(member => DescribeRejection(view, member))
                 .FirstOrDefault(found => found is not null),
@@ -195,13 +195,16 @@ internal static class WritesBlocked
                 CauseCode.LoginsFail
             );
 
-    static Blockage? DescribeFailingLogins(Member primary) =>
+    static Blockage? DescribeFailingLogins(ClusterView view, Member primary) =>
         primary.State!.AreLoginsFailing
             ? new(
                 primary.Id,
                 $"{CannotConnect} to {primary.Id}: {DescribeLogins(primary.State.LoginError)} An HA manager may not notice this.",
                 CauseCode.LoginsFail
             )
+            {
+                FurtherCauses = AddressFaults.FindBroken(view) is [] ? [] : [new(CauseCode.LoginsFailAtAddress)],
+            }
             : null;
 
     static string DescribeLogins(string? error) =>

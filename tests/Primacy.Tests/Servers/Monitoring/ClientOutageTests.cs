@@ -45,6 +45,27 @@ public sealed class ClientOutageTests
     }
 
     [Fact]
+    public async Task Probe_WhenAnAddressFails_FindsAHungPostmaster_WithoutWaitingForItsInterval()
+    {
+        await using var servers = await ProbeLab.StartAsync();
+        // This clock stands still, so no attempt becomes due.
+        await using var probe = ProbeExtensions.Of(servers.Settings(1), time: new FakeTimeProvider());
+        Assert.False((await probe.ObserveStateAsync()).AreLoginsFailing);
+
+        servers.Lab.FreezePostmaster(1);
+        try
+        {
+            probe.IsAddressFailing = true;
+            Assert.False((await probe.ObservePositionAsync()).AreLoginsFailing);
+            await Eventually.Holds(async () => (await probe.ObservePositionAsync()).AreLoginsFailing, "logins fail");
+        }
+        finally
+        {
+            servers.Lab.Thaw(1);
+        }
+    }
+
+    [Fact]
     public async Task Primary_AtItsLimitOfProcesses_IsReportedWithTheError()
     {
         await using var lab = await RejoinedServer.StartLabAsync();
