@@ -78,12 +78,9 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             );
             var server = await AskAsWriterAsync(session);
             session.Abandoned = null;
-            if (staysOn(server))
-            {
-                // The former session ends after this login, and the guard must find one at every moment.
-                await ShowServiceAsync(session);
+            // The former session ends after this login, and the guard must find one at every moment.
+            if (staysOn(server) && await TryShowServiceAsync(session))
                 kept = new(stop => RepeatAsync(session, deadline, () => staysOn(server), stop));
-            }
             return new(report with { Server = server }, kept);
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
@@ -148,24 +145,32 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         };
     }
 
-    static async Task ShowServiceAsync(PostgresConnection session) =>
-        await session.QueryRowAsync($"{ToPrimary} {SessionQueries.Clearance} {Question}");
+    /// <summary>Shows the service to a guard. Returns false after a failure, which the next login reports.</summary>
+    static async Task<bool> TryShowServiceAsync(PostgresConnection session)
+    {
+        try
+        {
+            await session.QueryRowAsync($"{ToPrimary} {SessionQueries.Clearance} {Question}");
+            return true;
+        }
+        catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault))
+        {
+            return false;
+        }
+    }
 
-    /// <summary>Shows the service to a guard, and closes the session. The next login reports any failure.</summary>
+    /// <summary>Keeps showing the service to a guard, and then closes the session.</summary>
     async Task RepeatAsync(PostgresConnection session, Deadline deadline, Func<bool> stays, CancellationToken stop)
     {
         try
         {
-            while (true)
+            do
             {
                 deadline.Restart(RepeatInterval + timeout);
                 await Task.Delay(RepeatInterval, time, stop);
-                if (!stays())
-                    return;
-                await ShowServiceAsync(session);
-            }
+            } while (stays() && await TryShowServiceAsync(session));
         }
-        catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
+        catch (OperationCanceledException) { }
         finally
         {
             await CloseAsync(session, deadline);

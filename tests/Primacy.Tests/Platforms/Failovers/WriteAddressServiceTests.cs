@@ -201,6 +201,19 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Probe_ThroughAPgBouncerThatAllowsNoTransaction_ReportsTheServer_AlthoughItsSessionCannotStay()
+    {
+        _poolMode = "statement";
+        await StartPoolerAsync();
+        WriteAddress address = new(LoginAt(_port), AddressOrigin.Configured);
+        var probe = new AddressProbe(address, ManagerLabs.Timeout, TimeProvider.System, null);
+
+        var login = await probe.LogInAsync(_ => true, Cancellation);
+
+        Assert.True(login is { Report.Server.IsInRecovery: false, Session: null }, $"{login}");
+    }
+
+    [Fact]
     public async Task Logins_HangInPgpoolOnAFrozenStandby_OccupyOneProcessEach()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
