@@ -67,7 +67,7 @@ public sealed class PrimaryChoiceTests
         ["outdated"] = (null, [$"{Split}; c refused; {Fork} a=300/300 b=1/1"]),
         ["majority-outweighed"] = (null, [$"{Split}; {Fork} a=1/1 b=300/300"]),
         ["majority-unused"] = (null, [$"{Old}; {New} clients=2; {Unreadable}"]),
-        ["majority-bypassed"] = (null, [$"{Split} started=1m; {WorkOnBoth}", "address vip b", "+2s"]),
+        ["majority-bypassed"] = (null, [$"{Split} started=1m; {WorkOnBoth}", "address vip b", "+2s", "+2s"]),
         ["majority"] = ("a", [$"{Split}; {WorkOnBoth}"]),
         ["votes-awaited"] = (null, [$"{Split}; c standby tl=1 lsn=0/5000 conninfo; {WorkOnBoth}"]),
         ["undecided"] = (null, [$"{Split}; c refused; {WorkOnBoth}"]),
@@ -108,6 +108,17 @@ public sealed class PrimaryChoiceTests
             select (cells[1].Trim('`'), Enum.Parse<ChoiceOutcome>(cells[3], ignoreCase: true));
 
         Assert.Equal(Cases.Select(one => (one.Label, one.Outcome)), documented);
+    }
+
+    [Theory]
+    [InlineData(null, "address vip timed-out")]
+    [InlineData(null, $"{New} started=2m; address vip timed-out")]
+    [InlineData("a", "address vip a")]
+    public void AddressOnTheSuccessor_LeavesTheChoiceOpen_UntilItHasReturnedToTheMajority(string? kept, string change)
+    {
+        var (_, choice) = Run([.. Examples["majority-bypassed"].Polls, change, .. Enumerable.Repeat("+2s", 20)]);
+
+        Assert.Equal(kept, choice.Kept?.Name);
     }
 
     static (ClusterStep Step, PrimaryChoice Choice) Run(string[] polls)

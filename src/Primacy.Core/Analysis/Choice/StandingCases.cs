@@ -96,6 +96,12 @@ internal sealed class StandingCases(Contenders split, SplitHistory history)
         // Pending evidence cannot undo a client transaction on another side.
         if (now.IsPending)
             return standing.LosesNothing && HasCountedLoss(kept);
+        // An address that is unknown for a moment has not returned to the majority.
+        if (
+            (standing.Basis, now.Basis) is (RecommendationBasis.ClientsElsewhere, RecommendationBasis.Majority)
+            && !Incumbent.HaveAddressesSettled(View)
+        )
+            return false;
         // Clients stay moved only while ClientsMoved applies.
         if (standing.Basis is RecommendationBasis.Blocked || Outranks(standing, now))
             return true;

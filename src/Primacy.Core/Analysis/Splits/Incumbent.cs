@@ -28,8 +28,8 @@ internal static class Incumbent
         && HasOutlastedPromotion(view, pair);
 
     /// <summary>
-    /// Returns an open successor of a primary that an address of the application has led to last; otherwise null. A
-    /// failed login does not change that.
+    /// Returns an open successor of a primary, if an address of the application has settled on that successor;
+    /// otherwise null. A failed login does not change that.
     /// </summary>
     public static InstanceId? FindSuccessorAtAddress(
         ClusterView view,
@@ -40,11 +40,13 @@ internal static class Incumbent
             .Primaries.FirstOrDefault(successor =>
                 IsOpen(successor)
                 && pairs.Any(pair => pair.IsNested && pair.Older == primary && pair.Newer == successor.Id)
-                && view.Evidence.Addresses.Any(one =>
-                    !one.IsAlternating && one.LastPrimary?.StartedAt == successor.State!.StartedAt
-                )
+                && view.Evidence.Addresses.Any(one => HasSettledOn(one, successor))
             )
             ?.Id;
+
+    /// <summary>Checks that each address leads to one primary. A restart makes that unknown for some seconds.</summary>
+    public static bool HaveAddressesSettled(ClusterView view) =>
+        view.Evidence.Addresses.All(one => !one.HasWorked || view.Primaries.Any(primary => HasSettledOn(one, primary)));
 
     /// <summary>Returns the incumbent that has been up during all promotions and ever since; otherwise null.</summary>
     public static Member? FindUninterrupted(ClusterView view, EquatableArray<Divergence> pairs) =>
@@ -98,6 +100,9 @@ internal static class Incumbent
         && addresses.All(one =>
             one.State is AddressState.Works && one.Member!.Id == primary && one.Report.HasSettled()
         );
+
+    static bool HasSettledOn(AddressReport address, Member primary) =>
+        address.HasSettled() && address.LastPrimary?.StartedAt == primary.State!.StartedAt;
 
     static bool IsOpen(Member member) => member.State is { Role: ServerRole.Primary, IsFenced: false };
 
