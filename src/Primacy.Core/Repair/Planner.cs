@@ -384,10 +384,11 @@ internal sealed class PlanDescription(RepairCase repairCase)
             yield return $"{standby} has replayed WAL that only {loser} has: rejoin it, too.";
         foreach (var other in repairCase.Remaining)
             yield return $"{other.Instance} is a primary too: request another plan for it.";
-        // Recovery follows the highest timeline whose history it finds, and would end without any later commit.
+        // Recovery follows the highest timeline whose history it finds.
         if (repairCase is { IsLoserArchived: true, Loser.Timeline: var lost } && lost.Value > keep.Timeline.Value)
-            yield return $"Move {HistoryFile.NameOf(lost)} and the segments of timeline {lost} out of the WAL archive. "
-                + $"Otherwise a restored backup follows {loser}, and lacks all commits of {keep.Instance} since the fork.";
+            yield return $"After the rejoin, move the files of all timelines above {keep.Timeline} out of the WAL archive, "
+                + $"such as {HistoryFile.NameOf(lost)}. Otherwise a restore follows {loser}, and lacks the commits of "
+                + $"{keep.Instance} since the fork.";
     }
 
     /// <summary>Describes how the loser becomes a standby; null if a step of the plan does that.</summary>
