@@ -77,7 +77,7 @@ internal abstract record Detection
     /// <summary>The available evidence does not allow a decision.</summary>
     public sealed record Undetermined(string Reason) : Detection
     {
-        /// <summary>True if this time does not count toward the duration of an outage that is firing.</summary>
+        /// <summary>True if an outage may be over, so that the time since the last poll is not added to it.</summary>
         public bool MayHaveEnded { get; init; }
     }
 }

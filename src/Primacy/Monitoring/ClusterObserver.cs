@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Analysis.Splits;
 using Primacy.Evidence;
 using Primacy.Failovers;
@@ -84,10 +85,7 @@ internal sealed class ClusterObserver(
             step = Analyze(ClusterStateMachine.Confirm, step.State);
         }
         _addresses.Follow(step.View, IsStarting);
-        _probes.IsAddressFailing = Array.Exists(
-            AddressStatus.OfAll(step.View),
-            one => one is { IsBroken: true, State: AddressState.Unreachable }
-        );
+        _probes.IsAddressFailing = AddressFaults.MayFailAtPrimary(step.View);
         if (step.View.Primaries.Count > 1 && ManagerVotes.PendingQuorum(step.View, step.View.Primaries) is not null)
             _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
         if (cluster.Managers.ReportFeed is { } feed && ManagerVotes.NeedsQuorumSince(step.View) is { } since)

@@ -27,8 +27,10 @@ internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, 
 
     bool _isAddressFailing;
 
-    /// <summary>The failed login at an address counts as one of the attempts.</summary>
-    public bool AreFailing => _failures + (_isAddressFailing ? 1 : 0) >= FailuresMin;
+    /// <summary>True if the last attempt was started because an address had begun to fail.</summary>
+    bool _isAttemptUrgent;
+
+    public bool AreFailing => _failures >= FailuresMin;
 
     /// <inheritdoc cref="ServerState.LoginError"/>
     public string? Error =>
@@ -53,15 +55,18 @@ internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, 
         if (_attempt is { IsCompleted: true } ended)
         {
             (_lastFailure, _attempt) = (await ended, null);
-            _failures = _lastFailure is null ? 0 : _failures + 1;
+            // The login at the address counts as the attempt before an urgent one.
+            _failures = _lastFailure is null ? 0 : _failures + (_isAttemptUrgent ? FailuresMin : 1);
         }
+        // After a short stall, this takes the finding back before its alert fires.
+        var isRepeated = _isAttemptUrgent && _failures > 0;
         // A fenced or full server would only log another rejection.
         if (state is not { Role: ServerRole.Primary, IsFenced: false, Usage: null or { Free: > 0 } })
             _failures = 0;
-        else if (isUrgent || time.GetElapsedTime(_checkedAt) >= Interval)
+        else if (isUrgent || isRepeated || time.GetElapsedTime(_checkedAt) >= Interval)
         {
-            var timeout = isAddressFailing ? Delays.LoginTimeout : ServerPing.Timeout;
-            _checkedAt = time.GetTimestamp();
+            var timeout = isUrgent ? Delays.LoginTimeout : ServerPing.Timeout;
+            (_checkedAt, _isAttemptUrgent) = (time.GetTimestamp(), isUrgent);
             _attempt = ServerPing.FindCommonFailureAsync(settings, isEncrypted, timeout);
         }
     }

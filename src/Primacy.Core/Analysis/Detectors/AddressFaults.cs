@@ -25,9 +25,24 @@ internal static class AddressFaults
         );
     }
 
-    /// <summary>Checks for a broken address that shows that clients fail, and not only Primacy's login.</summary>
-    public static bool ShowOutage(ClusterView view) =>
-        FindBroken(view).Any(one => !IsPgpool(view, one) || FindPrimaryWithoutLogins(view) is null);
+    /// <summary>
+    /// Checks for a broken address that a primary without new connections would explain. A pooler that lacks a server
+    /// for Primacy is usually just busy.
+    /// </summary>
+    public static bool MayFailAtPrimary(ClusterView view) =>
+        view.Evidence.Addresses.Count > 0
+        && Array.Exists(FindBroken(view), one => one is { State: AddressState.Unreachable, Report.LacksServer: false });
+
+    /// <summary>Checks whether a broken address proves that clients fail, and not only Primacy's login.</summary>
+    public static bool ShowOutage(ClusterView view)
+    {
+        return !FindBroken(view).All(IsWaitingForPrimary);
+
+        bool IsWaitingForPrimary(AddressStatus address) =>
+            address.Report is { HasTimedOut: true } or { IsFailureAnswered: true }
+            && IsPgpool(view, address)
+            && FindPrimaryWithoutLogins(view) is not null;
+    }
 
     /// <summary>
     /// Returns a primary that admits no new connection; null without one. Primacy's login at pgpool needs such a
