@@ -207,10 +207,24 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await LabPolling.UntilAsync(async () =>
         {
             await SellAsync(1, $"{Guid.NewGuid()}");
-            return await _lab.QueryScalarAsync<string>(2, "SHOW default_transaction_read_only", Cancellation) is "on";
+            return await IsReadOnlyAsync();
         });
         await service.NotifiedAsync("Primacy will fence node-2");
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => SellAsync(2, "late"));
+
+        async Task<bool> IsReadOnlyAsync()
+        {
+            const string Setting = "SHOW default_transaction_read_only";
+            try
+            {
+                return await _lab.QueryScalarAsync<string>(2, Setting, Cancellation) is "on";
+            }
+            // The fence ends this session, too.
+            catch (NpgsqlException)
+            {
+                return false;
+            }
+        }
     }
 
     [Fact]
