@@ -240,6 +240,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Wal_ThatContinuesThatOfThePrimary_IsNeverCalledEmpty()
     {
         await _lab.Servers.CatchUpAsync(Lost, Kept);
@@ -298,6 +299,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task ShorterCopy_ThatCanApplyMore_IsMergedBeforeTheLongerOne()
     {
         // The decoder finds a rewritten table only by its first file.
@@ -324,6 +326,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("VACUUM FULL", "39 kept lost")]
     [InlineData("ALTER TABLE orders ALTER id TYPE int8", "40 kept")]
     public async Task Wal_OfTablesThatThePrimaryHasRewritten_YieldsRowsIfTheirLayoutIsTheSame(string sql, string shop)

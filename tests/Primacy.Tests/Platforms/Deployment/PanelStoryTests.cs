@@ -68,6 +68,7 @@ public sealed class PanelStoryTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task PanelsAndAlerts_AgreeWithStatus_AtEachStage()
     {
         await ShowsAsync("healthy [green] | node-1", "0", "each cluster | 1 [blue]");

@@ -54,6 +54,7 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Restore_WithAStreamingBarman_LosesOnlyTheMistake()
     {
         await StartAsync("/usr/bin/barman", "");

@@ -88,6 +88,7 @@ public sealed class TwoSitesTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task PlannedSwitch_IsOnlyRecorded_AndALaterSeparationEndsTheAlertWithoutALoss()
     {
         await using var servers = await WalEvidenceLab.StartAsync();

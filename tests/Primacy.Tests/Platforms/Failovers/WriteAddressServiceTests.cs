@@ -87,6 +87,7 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pooler_HasNoConnectionLeftForPrimacy_OnlyWarns_UntilItsClientStopsWriting()
     {
         (_poolMode, _limits) = ("session", "max_db_connections = 1");
@@ -154,6 +155,7 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Probe_ThroughAPgpoolThatBalancesReads_AlwaysReachesThePrimary()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
@@ -179,6 +181,7 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("session")]
     [InlineData("transaction")]
     [InlineData("statement")]

@@ -12,6 +12,7 @@ public sealed class ManagedHookTests
         RunAsync(PeerKind.Patroni, "patroni.yml", ReturnUnseenAsync);
 
     [Fact]
+    [Trait("Category", "Long")]
     public Task Patroni_RewindsACrashedPrimaryThatFirstRanAsAStandby_EveryCommitComesBackOnce() =>
         RunAsync(PeerKind.Patroni, "patroni.yml", ReturnAsStandbyAsync);
 

@@ -144,6 +144,7 @@ public sealed class ClusterDiscoveryTests(ControlPlaneFixture kube)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_changed_Secret_is_read_again_and_never_logged()
     {
         var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());

@@ -55,6 +55,7 @@ public sealed class RealNodeTests
 
     /// <summary>The race is that in which the other test gets its splits.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Values_WithoutTheService_PreventTheSplit_AndKeepTheCommitsForALaterService()
     {
         await using var node = await StartNodeAsync();

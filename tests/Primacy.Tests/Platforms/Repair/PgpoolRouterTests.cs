@@ -174,6 +174,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task LivenessProbe_AttachesAListedStandby_UnlessItWasPromoted(bool isPromoted)
@@ -302,6 +303,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task PointTo_WithFollowCommand_RunsItForAllOtherBackends()
     {
         await StartAsync();
@@ -330,6 +332,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task PointTo_WithoutWaitingForTheSearch_LeavesItsRequestQueued()
     {
         await StartAsync();

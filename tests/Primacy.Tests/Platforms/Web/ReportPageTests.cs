@@ -14,6 +14,7 @@ public sealed class ChromiumReportPageTests(Browser browser) : ReportPageTests(b
     public Task DarkReport_IsAccessible() => AssertAccessibleAsync(ColorScheme.Dark, 360, "rgb(18, 20, 27)");
 }
 
+[Trait("Category", "Long")]
 public sealed class FirefoxReportPageTests(Firefox browser) : ReportPageTests(browser), IClassFixture<Firefox>;
 
 /// <summary>The file of <c>primacy recover --output html</c> in a browser.</summary>

@@ -10,6 +10,7 @@ public sealed class ChromiumReportRowsTests(Browser browser, ReportRowsTests.Sho
     : ReportRowsTests(browser, shop),
         IClassFixture<Browser>;
 
+[Trait("Category", "Long")]
 public sealed class FirefoxReportRowsTests(Firefox browser, ReportRowsTests.Shop shop)
     : ReportRowsTests(browser, shop),
         IClassFixture<Firefox>;
@@ -186,6 +187,7 @@ public abstract class ReportRowsTests(Browser browser, ReportRowsTests.Shop shop
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task SkipThatStillApplies_StaysVisible_AfterAnAnswerAboutItsColumn()
     {
         var page = await OpenAsync("settled");

@@ -89,6 +89,7 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task FileOfAReport_BeforeAnyMerge_AppliesNeitherOpenPairsNorSkippedWork()
     {
         var page = await browser.Open("about:blank");

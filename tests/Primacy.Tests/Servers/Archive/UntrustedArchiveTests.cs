@@ -137,6 +137,7 @@ public sealed class UntrustedArchiveTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Fetch_OfAnOldPrimaryThatWritesAsFast_EndsWithoutAGap()
     {
         await StartAsync();

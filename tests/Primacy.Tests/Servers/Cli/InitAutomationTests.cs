@@ -44,6 +44,7 @@ public sealed class InitAutomationTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Init_FromObserveToProtect_ReportsEachChangeOnce()
     {
         await RunAsync("CREATE DATABASE early");

@@ -70,6 +70,7 @@ public sealed class LabProgramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task LostCommits_WithACatchUp_LacksNoOrder()
     {
         var run = await RunAsync(TestedProgram.Path, "lab lost-commits --catch-up");

@@ -39,6 +39,7 @@ public sealed class GuardRetryTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Retry_RejoinFails_IsNotRepeatedAndEndsWhenAPersonRejoins()
     {
         await using var failover = await LossyFailover.StartAsync();
@@ -60,6 +61,7 @@ public sealed class GuardRetryTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Retry_NewPrimaryIsClosedForAWhile_DoesNotStartASecondPrimary()
     {
         await using var failover = await LossyFailover.StartAsync();

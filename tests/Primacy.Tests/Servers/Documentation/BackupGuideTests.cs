@@ -17,6 +17,7 @@ public sealed partial class BackupGuideTests
 
     /// <param name="missing">A command that removes what the backup lacks.</param>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("true")]
     [InlineData("rm -r losses primacy.db*; find . -name '*.loss' -delete")]
     [InlineData("rm -r losses primacy.db*; find . -name '*.loss' -delete; find splits -maxdepth 3 -type f -delete")]

@@ -51,6 +51,7 @@ public sealed partial class RehearsalTests : IAsyncDisposable
     string Archive => Path.Combine(Lab.Directory, "archive");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Rehearsal_AsInTheManual_LeavesProductionAlone_AndItsAnswersDecideARealLoss()
     {
         NetworkNamespaces.OrSkip();

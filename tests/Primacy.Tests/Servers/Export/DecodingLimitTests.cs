@@ -15,6 +15,7 @@ public sealed class DecodingLimitTests
     const int Space = 2 << 20;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_BulkLoadsAndAHugeValue_CostOnlyTheirTransactionsUntilThereIsRoom()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());

@@ -206,6 +206,7 @@ public sealed class LoserExportTests : IDisposable
 
     /// <summary>The remaining segment has no record that shows which transactions were running at its start.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false, 0)]
     [InlineData(false, 3)]
     [InlineData(true, 0)]

@@ -71,6 +71,7 @@ public sealed class UnappliedChangeTests
     ];
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
     public async Task Export_OfServerAndOfRecording_ListsEachChangeOnce(int? major)
     {
@@ -97,6 +98,7 @@ public sealed class UnappliedChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Export_OnlyOptionsAndNumbersWereLost_CountsThoseOfClientsAndMovesTheSequence()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());

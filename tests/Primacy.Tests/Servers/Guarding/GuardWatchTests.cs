@@ -90,6 +90,7 @@ public sealed class GuardWatchTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("application_name=''site a''", "site a")]
     [InlineData("", "site b")]
     public async Task Interruption_OfAStandbyWithASpaceInItsName_CostsNoError(string parameter, string name)
@@ -198,6 +199,7 @@ public sealed class GuardWatchTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Service_PausesDuringASplitThatItLetsGoOn_CostsNoError()
     {
         await using var guarded = await GuardedLab.StartAsync();

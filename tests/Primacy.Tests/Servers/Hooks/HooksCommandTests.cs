@@ -90,6 +90,7 @@ public sealed class HooksCommandTests : IAsyncLifetime
 
     /// <summary>The manual's lines, as a generator writes them.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("p.yml", "4.1.4", 0, false)]
     [InlineData("p.yml", "4.1.4", 1, true)]
     [InlineData("p.yml", "3.0.2", 0, true)]

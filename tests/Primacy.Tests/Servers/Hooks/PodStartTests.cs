@@ -30,6 +30,7 @@ public sealed class PodStartTests : IAsyncLifetime
 
     /// <summary>The C library rejects a name with an empty label without asking DNS.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("has no name", "the guard may not wait longer")]
     [InlineData("is silent", "the guard may not wait longer")]
     [InlineData("refuses", "no other pod responds")]

@@ -53,6 +53,7 @@ public sealed class ChangedLostMergeTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(Finish, Rename, "(36) (bea) (idle) (mail=done) (paid)")]
     [InlineData(Dequeue, Retire, "(36) (bea) (idle) (paid)", Traits = ["Category", "Long"])]
     public async Task Recover_JobWasFinishedAfterALostMerge_ChangesNothing_AndItsAdviceBringsAllBack(

@@ -39,6 +39,7 @@ public sealed class CoincidenceTests(CoincidenceTests.Split split) : IClassFixtu
     public static TheoryData<string> Names => [.. Cases.Keys];
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(Names))]
     public async Task Number_ThatEqualsAChangedKey_WaitsUnlessItCannotBeThatKey(string database)
     {

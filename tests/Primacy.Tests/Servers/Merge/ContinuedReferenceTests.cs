@@ -38,6 +38,7 @@ public sealed class ContinuedReferenceTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_ChildOfARenumberedParent_WaitsOnlyIfThePrimaryHasChangedThatParent()
     {
         await MergeAsync("second", "UPDATE cart SET item = 'desk'");
@@ -50,6 +51,7 @@ public sealed class ContinuedReferenceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_LostRowHasTheNewKeyOfAParentThatBothChanged_ItsChildIsApplied()
     {
         await _lab.RunAsync(Kept, Database, RenameAnn);
@@ -72,6 +74,7 @@ public sealed class ContinuedReferenceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_LostRowHasTheNewKeyOfADeletedParent_GetsNoChildOfThatParent()
     {
         await _lab.RunAsync(Kept, Database, "DELETE FROM cart; DELETE FROM customer WHERE name = 'Ann'");

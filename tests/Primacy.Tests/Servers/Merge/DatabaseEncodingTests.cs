@@ -23,6 +23,7 @@ public sealed class DatabaseEncodingTests
     static readonly string[] Encodings = ["utf8", "sql_ascii", "win1252"];
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recover_TextOutsideOfAscii_IsShownAndDecidedInEachEncoding()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(null));

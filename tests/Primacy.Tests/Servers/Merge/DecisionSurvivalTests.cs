@@ -114,6 +114,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         );
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("rerun", Traits = ["Category", "Long"])]
     [InlineData("undone")]
     [InlineData("failover", Traits = ["Category", "Long"])]

@@ -24,6 +24,7 @@ public sealed class DeletedTwinTests
         """;
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("SELECT", "SELECT", "(Ann,bed) (Ann,call)")]
     [InlineData("SELECT", "DELETE FROM customer", "")]
     [InlineData("UPDATE customer SET name = 'Annie'", "DELETE FROM customer", "")]

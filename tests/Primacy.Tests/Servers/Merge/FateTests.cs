@@ -22,6 +22,7 @@ public sealed partial class FateTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Lists_AfterTheMerge_NameEachRowWithItsFateAndItsKeyOnThePrimary()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);

@@ -45,6 +45,7 @@ public sealed class FencedCommitTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Commits_ThatTheFenceHasCutOff_WaitForAnAnswer(bool isDecoded)

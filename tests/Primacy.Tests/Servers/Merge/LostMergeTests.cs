@@ -77,6 +77,7 @@ public sealed class LostMergeTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Recover_OntoTheServerThatTheLostMergeCameFrom_DoublesNoRow(bool isRestarted)

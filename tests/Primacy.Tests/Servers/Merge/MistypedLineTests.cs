@@ -28,6 +28,7 @@ public sealed class MistypedLineTests
     ];
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Line_WithAWrongIdOrTime_OrAWordTooFewOrTooMany_StopsTheMerge()
     {
         using var home = new TemporaryDirectory();

@@ -19,6 +19,7 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Postmortem_OfAnyKey_HasTheWholeEventWithItsMerges_AndNotTheNextOne()
     {
         await using var service = await CrashAndReturnAsync();

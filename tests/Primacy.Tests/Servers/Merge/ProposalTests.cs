@@ -49,6 +49,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     public void Dispose() => _home.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Auto_DecidesEachCaseByItsRows_AndItsUndoRestoresThem()
     {
         const string Database = "rules";
@@ -83,6 +84,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task FirstScreen_SuggestsASum_AndThoseOfAutoEndWithTheUndo()
     {
         const string Database = "screen";

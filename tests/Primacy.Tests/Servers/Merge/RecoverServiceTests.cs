@@ -85,6 +85,7 @@ public sealed class RecoverServiceTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recover_AfterTheQueriesOfAnExportHaveFailed_TakesTheRowsFromSavedWal()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(instances: 2, segmentMebibytes: 1));

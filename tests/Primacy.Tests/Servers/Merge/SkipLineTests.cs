@@ -45,6 +45,7 @@ public sealed class SkipLineTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("skip ID at TIME")]
     [InlineData("Skip\tID AT 'TIME' # the mistake")]
     public async Task Skip_OutlastsTheLossOfItsMerge_UntilItIsCancelled(string line)
@@ -82,6 +83,7 @@ public sealed class SkipLineTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Skip_WithAWrongIdOrTime_StopsTheMerge()
     {
         Expect(
@@ -110,6 +112,7 @@ public sealed class SkipLineTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false, "6 customers, 0 orders")]
     [InlineData(true, "1 customers, 1 orders")]
     public async Task Skip_OfATransactionThatOnlyALongerCopyHas_OutlastsTheMergeOfTheShorterOne(
@@ -132,6 +135,7 @@ public sealed class SkipLineTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Skip_OfATransactionThatIsAlreadyBack_IsReportedAndNotKept()
     {
         Expect(await RunAsync(["--yes"]), 0);

@@ -96,6 +96,7 @@ public sealed class ClientOutageTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Switchover_WhoseClientsStay_IsAWarningThroughAnalyzeAndARestart_UntilOneCommits()
     {
         await using var lab = await RejoinedServer.StartLabAsync();

@@ -145,6 +145,7 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("ANY 2 (db1, gone, {0})", "ANY 1 (db1, gone, {0})")]
     [InlineData("FIRST 2 (gone, {0})", "FIRST 1 ({0}, gone)")]
     [InlineData("2 (gone, {0}, db1)", "FIRST 1 ({0}, gone, db1)")]

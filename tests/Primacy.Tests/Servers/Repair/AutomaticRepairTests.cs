@@ -113,6 +113,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Automation_RejoinFails_KeepsLoserClosedAndTriesAgainAfterARestart()
     {
         await using var service = await ProtectAsync(

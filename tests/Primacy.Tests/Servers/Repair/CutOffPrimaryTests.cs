@@ -83,6 +83,7 @@ public sealed class CutOffPrimaryTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_OnTheUnusedPrimary_IsNotClientWork_AndIsNotMissingAfterTheRepair()
     {
         await CutOffAsync();
@@ -140,6 +141,7 @@ public sealed class CutOffPrimaryTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task AddressProbe_KeepsASessionForTheGuard_OnlyWhileThePrimaryCannotBeProbed()
     {
         const string Sessions = $"""

@@ -38,6 +38,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Primary_ReturnsAfterItsSuccessorHasRecycledTheFork_IsFencedAndMerged(bool isPrimacyDown)

@@ -33,6 +33,7 @@ public sealed class RemovedWalTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _servers.DisposeAsync();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task ReturnedPrimary_WithSavedWal_IsFencedAndHasAPlan_AndItsRowsOfBothStartsComeBack()
     {
         await using var service = await StartServiceAsync("mode: propose");

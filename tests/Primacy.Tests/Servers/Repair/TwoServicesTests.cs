@@ -6,6 +6,7 @@ namespace Primacy.Tests.Repair;
 public sealed class TwoServicesTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Services_ThatRepairOneClusterWithoutALease_NameEachOther()
     {
         var finding = $"Another service of Primacy, on {Environment.MachineName}";

@@ -277,6 +277,7 @@ public sealed partial class FetchedWalTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("--no-copy")]
     [InlineData("--new-copy", Traits = ["Category", "Repetition"])]
     public async Task Rejoin_KeepsWal_ThatOpensADismissedLossAgain(string option)

@@ -26,6 +26,7 @@ public sealed class FleetRecordingTests : IDisposable
 
     /// <summary>The two busy clusters are the same servers, which keeps the test short.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task OtherClusters_FillTheBudgetWhileTheirStandbyIsDown_GiveWayToALoss(bool isRestarted)

@@ -116,6 +116,7 @@ public sealed class SmartShutdownTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
     public async Task Flag_WithTheRoleOfInit_ShowsTheShutdown_UntilItsFunctionIsDropped(int? major)
     {
